@@ -10,7 +10,7 @@ import { fitHeap } from "./heap-size.ts";
 import { createLogger } from "./log.ts";
 import { LogOutputs } from "./log-outputs.ts";
 import { ownerText } from "./owner-text.ts";
-import { type Ending, type EndingSignal, type ProcessIo, runCli } from "./run.ts";
+import { type Exit, type ProcessIo, runCli, type StopSignal } from "./run.ts";
 import { notifySystemd } from "./systemd/notify.ts";
 import { userText } from "./user-text.ts";
 import { versionText } from "./version.ts";
@@ -49,13 +49,13 @@ const io: ProcessIo = {
   end,
 };
 
-function end(ending: Ending): void {
+function end(ending: Exit): void {
   outputs.flushBeforeExit();
   if ("status" in ending) process.exit(ending.status);
   dieBy(ending.signal);
 }
 
-function dieBy(signal: EndingSignal): void {
+function dieBy(signal: StopSignal): void {
   // The kernel does not let the first process of a container die by a signal that it handles by
   // default.
   if (process.pid === 1) process.exit(0);

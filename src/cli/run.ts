@@ -33,13 +33,13 @@ import { JOURNAL_SOCKET } from "./systemd/journal.ts";
 import { ServiceManager } from "./systemd/service-manager.ts";
 import { banner, terminalStream } from "./terminal.ts";
 
-export type EndingSignal = "SIGINT" | "SIGTERM";
+export type StopSignal = "SIGINT" | "SIGTERM";
 
 /**
  * How the process ends: by a status, or by the signal that it was stopped with (so that a shell
  * sees 130 or 143).
  */
-export type Ending = { readonly status: number } | { readonly signal: EndingSignal };
+export type Exit = { readonly status: number } | { readonly signal: StopSignal };
 
 /** The server command's interface to its process. */
 export interface ProcessIo {
@@ -68,11 +68,11 @@ export interface ProcessIo {
   /** Throws the system's error. */
   readFile(path: string): string;
   /** Calls `handler` for every SIGINT and SIGTERM from now on. */
-  onSignal(handler: (signal: EndingSignal) => void): void;
+  onSignal(handler: (signal: StopSignal) => void): void;
   /** Sends a state of this process to systemd's socket. Rejects with the reason. */
   notifySystemd(socket: string, state: string): Promise<void>;
   /** Exits immediately. */
-  end(ending: Ending): void;
+  end(ending: Exit): void;
 }
 
 type SettingsIo = Pick<ProcessIo, "environment" | "versionText" | "stdout" | "readFile">;
@@ -130,7 +130,7 @@ const REMOVED_TEXT = "the member has been permanently removed from the cluster";
 /**
  * Runs until the server has ended. Never rejects because of what the user or the server did wrong.
  */
-export async function runCli(words: readonly string[], io: ProcessIo, parts: RunParts): Promise<Ending> {
+export async function runCli(words: readonly string[], io: ProcessIo, parts: RunParts): Promise<Exit> {
   const early = createLogger({
     level: "info",
     format: "json",
@@ -309,7 +309,7 @@ function sinkFailure(output: string, error: unknown): string {
 }
 
 /** EX_CONFIG, on which the unit stops restarting. Without systemd the status is 1, as in etcd. */
-function finalFailure({ environment }: ProcessIo): Ending {
+function finalFailure({ environment }: ProcessIo): Exit {
   return { status: environment.NOTIFY_SOCKET ? 78 : 1 };
 }
 
@@ -324,7 +324,7 @@ interface Run {
   readonly isLogShort: boolean;
 }
 
-async function serve({ config, resolved, isLogShort }: Run, log: ProcessLogger, io: ProcessIo, parts: RunParts): Promise<Ending> {
+async function serve({ config, resolved, isLogShort }: Run, log: ProcessLogger, io: ProcessIo, parts: RunParts): Promise<Exit> {
   const manager = new ServiceManager({ ...io, log, notify: (socket, state) => io.notifySystemd(socket, state) });
   const onStatus = (status: string): void => {
     manager.starting(status);
@@ -390,7 +390,7 @@ async function serve({ config, resolved, isLogShort }: Run, log: ProcessLogger, 
  * Resolves with the first signal. A second one exits immediately, unless it is an echo of the
  * first.
  */
-export function firstSignal(log: ProcessLogger, io: ProcessIo): Promise<{ signal: EndingSignal }> {
+export function firstSignal(log: ProcessLogger, io: ProcessIo): Promise<{ signal: StopSignal }> {
   return new Promise((resolve) => {
     let first: { atMs: number } | undefined;
     io.onSignal((signal) => {
@@ -410,7 +410,7 @@ async function endAfterFailure(
   resolved: ResolvedConfig,
   log: ProcessLogger,
   io: ProcessIo,
-): Promise<Ending> {
+): Promise<Exit> {
   const removed = error.failure === "removed";
   if (removed) {
     log.warn({ error: REMOVED_TEXT }, "server error");

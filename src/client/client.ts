@@ -10,7 +10,7 @@ import { bytes, type Codec, utf8 } from "./codec.ts";
 import { Coding, type KeyInput, type KeyValue, type ValueInput, verbatim } from "./coding.ts";
 import { type CursorOptions, type Page, readPage } from "./cursor-page.ts";
 import { type CallOptions, Deadline } from "./deadline.ts";
-import { Ending } from "./ending.ts";
+import { EndSignal } from "./end-signal.ts";
 import { Endpoints } from "./endpoints.ts";
 import { type DeletedPair, deletedBelow, historyOf } from "./history.ts";
 import { type Lease, LeaseClient, type LeaseOptions } from "./lease.ts";
@@ -86,7 +86,7 @@ interface Shared {
   readonly ttlWriter: TtlWriter;
   readonly embedding: Embedding | undefined;
   readonly store: () => unknown;
-  readonly failure: Ending;
+  readonly failure: EndSignal;
   readonly cluster: ClusterClient;
 }
 
@@ -440,7 +440,7 @@ export class EtcdClient<V = string, K = string> {
    * Ends when the client's embedded member has failed permanently.
    * @internal
    */
-  get failure(): Ending {
+  get failure(): EndSignal {
     return this.#shared.failure;
   }
 
@@ -500,7 +500,7 @@ export function clientOver(
   });
   const coding = new Coding(utf8, utf8);
   const ttlWriter = new TtlWriter(new LeaseClient(caller, coding), caller);
-  const failure = new Ending();
+  const failure = new EndSignal();
   void transport.embedding?.failed.then((error) => failure.end(error));
   const hub = new WatchHub(caller, options.watchSilenceMs ?? WATCH_SILENCE_MS, failure);
   const shared: Shared = {

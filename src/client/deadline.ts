@@ -8,7 +8,7 @@ import { addAbortListener, removeAbortListener } from "../base/async/abort-liste
 import * as waiting from "../base/async/waiting.ts";
 import type { Clock } from "../base/clock.ts";
 import type { EtcdError } from "../base/errors.ts";
-import type { Ending } from "./ending.ts";
+import type { EndSignal } from "./end-signal.ts";
 import { canceledError } from "./errors.ts";
 
 /** Options accepted by every asynchronous call. */
@@ -41,7 +41,7 @@ export class Deadline extends waiting.Deadline<EtcdError> {
    * Always call {@link done} afterward.
    * @param timeoutMs 0 or less for no deadline
    */
-  constructor(clock: Clock, timeoutMs: number, source: AbortSignal | undefined, ...endings: readonly Ending[]) {
+  constructor(clock: Clock, timeoutMs: number, source: AbortSignal | undefined, ...endings: readonly EndSignal[]) {
     super(clock, timeoutMs > 0 ? timeoutMs : undefined, source, ERRORS);
     for (const { error } of endings) if (error !== undefined) this.controller.abort(error);
     this.#release = endings.map((ending) => ending.onEnd((error) => this.controller.abort(error)));

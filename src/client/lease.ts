@@ -8,7 +8,7 @@ import type { Clock, Timer } from "../base/clock.ts";
 import { EtcdError, GrpcCode } from "../base/errors.ts";
 import type { Coding } from "./coding.ts";
 import { type CallOptions, Deadline } from "./deadline.ts";
-import { Ending } from "./ending.ts";
+import { EndSignal } from "./end-signal.ts";
 import { ClientError, ClosedError, InvalidUseError } from "./errors.ts";
 import { describeNumber, type LeaseInput, leaseId, stringifiable } from "./ids.ts";
 import { CALL_NAMES, CALL_OPTIONS, FLAG, OptionNames } from "./option-names.ts";
@@ -99,7 +99,7 @@ export class Lease {
   readonly #caller: Caller;
   readonly #clock: Clock;
   readonly #lost = new AbortController();
-  readonly #closing = new Ending();
+  readonly #closing = new EndSignal();
   readonly #releaseClient: () => void;
   /** The time on this client's clock until which the lease certainly has not expired. */
   #safeUntilMs: number;
@@ -306,7 +306,7 @@ async function attemptKeepAlive(
   caller: Caller,
   id: bigint,
   options: CallOptions | undefined,
-  closing: Ending,
+  closing: EndSignal,
   onChannel: ((channel: Channel) => void) | undefined,
 ): Promise<api.LeaseKeepAliveResponse> {
   const deadline = new Deadline(caller.clock, options?.timeoutMs ?? 0, options?.signal, closing, caller.closing);

@@ -16,7 +16,7 @@ import type { Clock } from "../base/clock.ts";
 import { EtcdError, GrpcCode } from "../base/errors.ts";
 import { rethrowWithCallerStack } from "./caller-stack.ts";
 import { type CallOptions, Deadline, unlessAborted } from "./deadline.ts";
-import { Ending } from "./ending.ts";
+import { EndSignal } from "./end-signal.ts";
 import type { Endpoints } from "./endpoints.ts";
 import { ClosedError, canceledError, mayHaveHappened, UnavailableError } from "./errors.ts";
 import { StartingWatches } from "./starting-watches.ts";
@@ -71,7 +71,7 @@ export class Caller {
   readonly #attemptMs: number;
   readonly #retryWindowMs: number;
   /** Ends when the client is closed. */
-  readonly closing = new Ending();
+  readonly closing = new EndSignal();
   /** A fast path that skips the retry loop, for a single in-process member without credentials. */
   readonly #direct: Channel | undefined;
   /**

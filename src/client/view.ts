@@ -10,7 +10,7 @@ import { type KeyString, keyStringOf, utf8Text } from "../base/bytes/bytes.ts";
 import { EtcdError, GrpcCode } from "../base/errors.ts";
 import type { Coding, KeyInput, KeyRange, KeySelection, KeyValue } from "./coding.ts";
 import { type CallOptions, Deadline, pause } from "./deadline.ts";
-import { Ending } from "./ending.ts";
+import { EndSignal } from "./end-signal.ts";
 import { BadAnswerError, ClosedError, canceledError, InvalidUseError, UndecodableError } from "./errors.ts";
 import { keptRange } from "./kept-range.ts";
 import { WAIT_OPTIONS } from "./option-names.ts";
@@ -82,7 +82,7 @@ export class View<V = string, K = string> implements Iterable<KeyValue<V, K>> {
   readonly #requireLeader: boolean;
   readonly #signal: AbortSignal | undefined;
   /** Ends when the view ends or is suspended. A view that resumes gets a new one. */
-  #updates = new Ending();
+  #updates = new EndSignal();
   readonly #reading = new AbortController();
   readonly #releaseClient: () => void;
   readonly #listeners = new Set<(change: ViewChange<V, K>) => void>();
@@ -364,7 +364,7 @@ export class View<V = string, K = string> implements Iterable<KeyValue<V, K>> {
     this.#entries = entries;
     this.#sorted = undefined;
     this.#revision = revision;
-    if (this.#updates.over) this.#updates = new Ending();
+    if (this.#updates.over) this.#updates = new EndSignal();
     this.#watch();
     if (again) this.#notify({ events: differences(before, entries, revision), revision, resynchronized: true });
     else for (const listener of [...this.#loadListeners]) this.#report(listener);

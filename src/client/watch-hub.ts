@@ -12,7 +12,7 @@ import type { Timer } from "../base/clock.ts";
 import { EtcdError, GrpcCode } from "../base/errors.ts";
 import type { KeyRange } from "./coding.ts";
 import { Deadline } from "./deadline.ts";
-import { Ending } from "./ending.ts";
+import { EndSignal } from "./end-signal.ts";
 import { BadAnswerError, ClosedError, errorOfCancelReason } from "./errors.ts";
 import { MemberProbes } from "./member-probes.ts";
 import type { Caller } from "./retrying-caller.ts";
@@ -96,7 +96,7 @@ export class WatchHub {
   readonly caller: Caller;
   readonly silenceMs: number;
   /** Ends when the embedded member has failed permanently, so that reconnecting is pointless. */
-  readonly failure: Ending;
+  readonly failure: EndSignal;
   readonly probes: MemberProbes;
   readonly #shared = new Map<boolean, Stream>();
   readonly #streams = new Set<Stream>();
@@ -104,7 +104,7 @@ export class WatchHub {
   /**
    * @param silenceMs how long a stream may be unresponsive before it fails over to another member
    */
-  constructor(caller: Caller, silenceMs: number, failure: Ending = new Ending()) {
+  constructor(caller: Caller, silenceMs: number, failure: EndSignal = new EndSignal()) {
     this.caller = caller;
     this.silenceMs = silenceMs;
     this.failure = failure;
@@ -205,7 +205,7 @@ class Stream {
   readonly #requireLeader: boolean;
   readonly #watches = new Set<Watch>();
   readonly #byId = new Map<bigint, Watch>();
-  readonly #over = new Ending();
+  readonly #over = new EndSignal();
   #session: WatchSession | undefined;
   #channel: Channel | undefined;
   #token: string | undefined;

@@ -35,7 +35,7 @@ export interface RaftConfig {
    * `RaftNode.admit`.
    */
   readonly quarantined?: boolean | undefined;
-  /** The member collects the voters' commits before its first vote or campaign. See witnesses.ts. */
+  /** The member collects the voters' commits before its first vote or campaign. See reported-commits.ts. */
   readonly surveysAtStart?: boolean | undefined;
   /** Receives role changes, ignored messages, truncations and other events. See `trace.ts`. */
   readonly trace?: TraceSink | undefined;

@@ -53,12 +53,12 @@ import type {
 } from "./message.ts";
 import { isWellFormed } from "./message-check.ts";
 import { ReadOnly, type ReadRequest } from "./read-only.ts";
+import { isBehind, type ReportedCommit, Survey } from "./reported-commits.ts";
 import type { ProposeConfChangeOutcome, ProposeOutcome, RaftStatus, ReadState, Role, StepOutcome } from "./status.ts";
 import type { RaftStorage } from "./storage.ts";
 import type { DropReason, IgnoreReason, TraceSink } from "./trace.ts";
 import type { Progress } from "./tracker/progress.ts";
 import { Tracker } from "./tracker/tracker.ts";
-import { isBehind, type ReportedCommit, Survey } from "./witnesses.ts";
 
 /**
  * Limit on pending ReadIndex requests at a leader. Further ones are dropped and retried by their
@@ -175,7 +175,7 @@ export class Raft {
    */
   #quarantine: { readonly leader: MemberId; readonly term: Term; readonly fence: LogIndex } | undefined;
 
-  /** The highest commit that a peer has reported and this log lacked. See witnesses.ts. */
+  /** The highest commit that a peer has reported and this log lacked. See reported-commits.ts. */
   #reportedCommit: ReportedCommit | undefined;
   /** Set from the start until the survey ends. */
   #survey: Survey | undefined;
@@ -236,7 +236,7 @@ export class Raft {
     if (!isWellFormed(message) || message.from === NO_MEMBER) return this.#ignore(message, "malformed");
     if (message.to !== this.id || message.from === this.id) return this.#ignore(message, "wrong-addressee");
     if (this.#quarantine !== undefined && !this.#passesQuarantine(message)) return this.#ignore(message, "quarantined");
-    if (message.type === "vote-request" || message.type === "vote-response") this.#noteWitness(message);
+    if (message.type === "vote-request" || message.type === "vote-response") this.#noteReportedCommit(message);
     if (message.term > this.term) {
       if (message.type === "vote-request") {
         if (this.#ignoresVotes(message)) return this.#ignore(message, "lease");
@@ -781,14 +781,14 @@ export class Raft {
     return true;
   }
 
-  // ---- witnesses (witnesses.ts)
+  // ---- reported commits (reported-commits.ts)
 
   /** A committed entry that a peer has reported and this log lacks. It prevents a campaign. */
   get missingCommit(): ReportedCommit | undefined {
     return isBehind(this.log.last, this.log.lastTerm, this.#reportedCommit) ? this.#reportedCommit : undefined;
   }
 
-  #noteWitness(message: VoteRequest | VoteResponse): void {
+  #noteReportedCommit(message: VoteRequest | VoteResponse): void {
     const reported = { by: message.from, index: message.commit, term: message.commitTerm };
     // A commit that this log has needs no record, because a vote compares with this log too.
     const { index, term } = this.missingCommit ?? { index: this.log.last, term: this.log.lastTerm };

@@ -6,9 +6,9 @@ import type { ConfChange, ConfState, Entry, HardState, Snapshot } from "./entry.
 import type { LogView } from "./log.ts";
 import type { Message } from "./message.ts";
 import { Raft, type ResetOutcome } from "./raft.ts";
+import type { ReportedCommit } from "./reported-commits.ts";
 import type { ProposeConfChangeOutcome, ProposeOutcome, RaftStatus, ReadState, Role, SoftState, StepOutcome } from "./status.ts";
 import type { RaftStorage } from "./storage.ts";
-import type { ReportedCommit } from "./witnesses.ts";
 
 /** Identifies one append. Opaque to the driver. See {@link RaftNode.appended}. */
 export interface AppendTicket {

@@ -200,7 +200,7 @@ export class ClientPort {
       const isHttp2 = head.subarray(0, SNIFF_BYTES).equals(HTTP2_PREFACE.subarray(0, SNIFF_BYTES));
       const { http, http2 } = this.#options;
       if (!this.#open && http !== undefined && isLivenessProbe(head)) return () => respondAlive(socket);
-      return () => this.#whenOpen(socket, () => this.#handOver(socket, isHttp2 ? http2 : http, commonName));
+      return () => this.#whenOpen(socket, () => this.#dispatch(socket, isHttp2 ? http2 : http, commonName));
     });
   }
 
@@ -240,7 +240,7 @@ export class ClientPort {
     socket.read(0);
   }
 
-  #handOver(socket: Socket, handler: SocketHandler | undefined, commonName: string | undefined): void {
+  #dispatch(socket: Socket, handler: SocketHandler | undefined, commonName: string | undefined): void {
     this.#sockets.delete(socket);
     socket.off("error", ignoreReset);
     const { http } = this.#options;

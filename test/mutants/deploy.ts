@@ -198,7 +198,7 @@ export const DEPLOY_MUTANTS: readonly Mutant[] = [
   {
     name: "deploy-forgets-time-waited",
     breaks: "restarts do not keep a survivor from failing over",
-    edits: [{ file: "src/add-ons/recovery/replica/witness.ts", from: "store?.resume(notesOf(site.file).waited);", to: "" }],
+    edits: [{ file: "src/add-ons/recovery/replica/quorum-observer.ts", from: "store?.resume(notesOf(site.file).waited);", to: "" }],
   },
   {
     name: "deploy-hides-recovery",

@@ -41,7 +41,7 @@ export const HISTORY_IDENTITY_MUTANTS: readonly Mutant[] = [
     edits: [{ file: GUARD, from: "if (raft.quarantined) return message;", to: "return message;" }],
   },
   {
-    name: "witnesses-ignored",
+    name: "reported-commits-ignored",
     breaks: "a rolled-back member does not vote for a log that lacks a reported commit",
     edits: [{ file: "src/raft/raft.ts", from: "if (isBehind(index, term, reported)) this.#reportedCommit = reported;", to: "" }],
   },

@@ -41,18 +41,18 @@ export const IN_SYNC_MUTANTS: readonly Mutant[] = [
     edits: [{ file: RECOVERY, from: "b.data.index - a.data.index", to: "a.data.index - b.data.index" }],
   },
   {
-    name: "in-sync-needs-no-witness",
+    name: "in-sync-needs-no-observer",
     breaks: "a failover after a power failure waits for the volumes",
     edits: [{ file: RECOVERY, from: "sawQuorumLoss === true", to: "true" }],
   },
   {
-    name: "in-sync-witness-waits",
-    breaks: "a listed witness fails over after the lease",
+    name: "in-sync-observer-waits",
+    breaks: "a listed observer fails over after the lease",
     edits: [{ file: RECOVERY, from: "sawQuorumLoss === true", to: "false" }],
   },
   {
     name: "in-sync-trusts-unlisted",
-    breaks: "only a listed replica counts as a witness",
+    breaks: "only a listed replica counts as an observer",
     edits: [{ file: RECOVERY, from: " && inSync.includes(data.member)", to: "" }],
   },
   {

@@ -153,7 +153,7 @@ export const LEASE_MUTANTS: readonly Mutant[] = [
   {
     name: "lease-deadline-not-moved",
     breaks: "a new leader does not end a key with a TTL at a deadline that is older than a keep-alive",
-    edits: [{ file: KEEPER, from: "checkpoints.clear(id, { ending }, deadlineMs)", to: "checkpoints.clear(id, { ending })" }],
+    edits: [{ file: KEEPER, from: "checkpoints.clear(id, { lightSignal }, deadlineMs)", to: "checkpoints.clear(id, { lightSignal })" }],
   },
   {
     name: "slow-leaders-flap",

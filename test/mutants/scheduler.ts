@@ -39,7 +39,7 @@ export const SCHEDULER_MUTANTS: readonly Mutant[] = [
     "false",
   ),
   mutant("one-size-class", "a page does not wait for long lists", "scheduler", "Math.min(sizeClass, SCANS_MAX.length) - 1", "2"),
-  mutant("expired-work-starts", "a call that has ended is dropped", "gate", "addAbortListener(ending, onAbort);", ""),
+  mutant("expired-work-starts", "a call that has ended is dropped", "gate", "addAbortListener(signal, onAbort);", ""),
   mutant("oldest-always-first", "work finishes under overload", "gate", "take(isNewestFirst)", "take()"),
   mutant("writes-reordered", "writes keep their order", "gate", "!this.#keepsOrder && ", ""),
   mutant("no-reserve", "a quiet client passes a noisy one's queue", "gate", "RESERVE * this.capacity", "this.capacity"),

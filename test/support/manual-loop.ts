@@ -70,8 +70,8 @@ export class ManualLoop {
 
   /** Starts a call that reads and then encodes, and never ends, as if its client did not read. */
   list(flow: Flow, { keys = 20_000, readMs = 8, encodeMs = 16, timeoutMs = 0 } = {}): { state: string } {
-    const call = { flow, ending: new LightAbort(), state: "waiting" };
-    if (timeoutMs > 0) this.clock.timer(timeoutMs, () => call.ending.abort(new Error("expired")));
+    const call = { flow, lightSignal: new LightAbort(), state: "waiting" };
+    if (timeoutMs > 0) this.clock.timer(timeoutMs, () => call.lightSignal.abort(new Error("expired")));
     const work = async (ms: number): Promise<void> => {
       call.state = "running";
       for (let left = ms; left > 0; left -= SLICE_MS) {

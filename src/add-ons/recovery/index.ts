@@ -14,8 +14,8 @@ import type { PreparedBackup } from "../continuous-backup/index.ts";
 import type { Recovery, ReplicaSite } from "../joining/recovery.contract.ts";
 import { secretDigest, whyForeign } from "./protocol/record.ts";
 import { LocalReplica } from "./replica/local-replica.ts";
+import { QuorumObserver } from "./replica/quorum-observer.ts";
 import { RECORD_PATH, RecordStore } from "./replica/record-store.ts";
-import { Witness } from "./replica/witness.ts";
 import { ReplicaRecovery } from "./replica-recovery.ts";
 
 export interface RecoveryOptions {
@@ -71,7 +71,7 @@ function createRecovery(options: RecoveryOptions, site: ReplicaSite, bucket: Con
     command: `holdfastutl recover --data-dir ${shellWord(site.config.dataDirectory)}`,
   };
   const owner = { service, secrets: secrets.map(secretDigest) };
-  const local = new LocalReplica(site, new Witness(site, store));
+  const local = new LocalReplica(site, new QuorumObserver(site, store));
   return new ReplicaRecovery({ ...site, local, owner, policy, backup, record, signal }, () => {
     stop.abort(new Error("the member is stopping"));
     bucket?.close();

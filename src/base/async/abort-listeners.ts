@@ -5,9 +5,9 @@
  */
 
 /** An AbortSignal, or a lightweight equivalent that is nearly free to create. */
-export type Ending = AbortSignal | LightEnding;
+export type AnySignal = AbortSignal | LightSignal;
 
-export interface LightEnding {
+export interface LightSignal {
   readonly aborted: boolean;
   readonly reason: unknown;
   /** `fn` is called once, when it is aborted. */
@@ -16,11 +16,11 @@ export interface LightEnding {
 }
 
 /** The call's abort signal, preferring the lightweight one. */
-export function endingOf(call: {
-  readonly ending?: LightEnding | undefined;
+export function signalOf(call: {
+  readonly lightSignal?: LightSignal | undefined;
   readonly signal?: AbortSignal | undefined;
-}): Ending | undefined {
-  return call.ending ?? call.signal;
+}): AnySignal | undefined {
+  return call.lightSignal ?? call.signal;
 }
 
 const listeners = new WeakMap<AbortSignal, Fanout>();
@@ -51,7 +51,7 @@ class Fanout {
  * Calls `fn` when the signal is aborted; not if it is already. A function that is added twice is
  * called once.
  */
-export function addAbortListener(signal: Ending | undefined, fn: () => void): void {
+export function addAbortListener(signal: AnySignal | undefined, fn: () => void): void {
   if (signal === undefined || signal.aborted) return;
   if ("listen" in signal) {
     signal.listen(fn);
@@ -66,7 +66,7 @@ export function addAbortListener(signal: Ending | undefined, fn: () => void): vo
 }
 
 /** Does nothing if `fn` was never added or has already been called. */
-export function removeAbortListener(signal: Ending | undefined, fn: () => void): void {
+export function removeAbortListener(signal: AnySignal | undefined, fn: () => void): void {
   if (signal === undefined) return;
   if ("listen" in signal) {
     signal.unlisten(fn);

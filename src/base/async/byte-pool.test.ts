@@ -8,9 +8,9 @@ import { LightAbort } from "./light-abort.ts";
 function poolOf(Pool: typeof BytePool) {
   const clock = new ManualClock();
   const pool = new Pool(clock, 100);
-  const take = (kind: WorkKind, bytes: number, ending?: LightAbort, flow?: Flow): { hold?: Hold; error?: Error } => {
+  const take = (kind: WorkKind, bytes: number, signal?: LightAbort, flow?: Flow): { hold?: Hold; error?: Error } => {
     const work = {};
-    pool.take(kind, bytes, ending, tooManyBytes, flow).then(
+    pool.take(kind, bytes, signal, tooManyBytes, flow).then(
       (hold) => Object.assign(work, { hold }),
       (error: unknown) => Object.assign(work, { error }),
     );
@@ -39,11 +39,11 @@ const CASES: [title: string, mutant: string, run: (of: ReturnType<typeof poolOf>
     "pool-skips-queue",
     async ({ pool, take }) => {
       const first = take("list", 10);
-      const ending = new LightAbort();
-      const [large, small] = [take("list", 500, ending), take("list", 10)];
+      const signal = new LightAbort();
+      const [large, small] = [take("list", 500, signal), take("list", 10)];
       await settle();
       expect([small.hold, first.hold?.tryGrow(20)]).toEqual([undefined, false]);
-      ending.abort(undefined);
+      signal.abort(undefined);
       await settle();
       expect([large.error, small.hold?.bytes, pool.waiting]).toEqual([tooManyBytes(), 10, 0]);
     },

@@ -17,7 +17,7 @@
 import type { Clock, Timer } from "../clock.ts";
 import { EtcdError, GrpcCode } from "../errors.ts";
 import type { Flow } from "../scheduler/flow.ts";
-import { addAbortListener, type Ending, removeAbortListener } from "./abort-listeners.ts";
+import { type AnySignal, addAbortListener, removeAbortListener } from "./abort-listeners.ts";
 import { type Hold, KINDS, type PoolAccount, type WorkKind } from "./byte-pool.contract.ts";
 import { Holdings, type Owner } from "./holdings.ts";
 
@@ -114,9 +114,15 @@ export class BytePool implements PoolAccount {
     return hold.tryGrow(bytes) ? hold : undefined;
   }
 
-  /** Rejects with too-many-requests if the queue is full or the wait too long, or when `ending` ends. */
-  take(kind: WorkKind, bytes: number, ending: Ending | undefined, aborted: (ending: Ending) => EtcdError, flow?: Flow): Promise<Hold> {
-    if (ending?.aborted === true) return Promise.reject(aborted(ending));
+  /** Rejects with too-many-requests if the queue is full or the wait too long, or when `signal` aborts. */
+  take(
+    kind: WorkKind,
+    bytes: number,
+    signal: AnySignal | undefined,
+    aborted: (signal: AnySignal) => EtcdError,
+    flow?: Flow,
+  ): Promise<Hold> {
+    if (signal?.aborted === true) return Promise.reject(aborted(signal));
     const hold = this.tryTake(kind, bytes, flow);
     if (hold !== undefined) return Promise.resolve(hold);
     const lane = this.#lanes.get(kind) as Lane;
@@ -124,7 +130,7 @@ export class BytePool implements PoolAccount {
     if (queue.size >= WAITING_MAX) return Promise.reject(tooManyBytes());
     return new Promise((resolve, reject) => {
       const onAbort = (): void => {
-        waiter.settle(aborted(ending as Ending));
+        waiter.settle(aborted(signal as AnySignal));
         this.#serve();
       };
       const waiter: Waiter = {
@@ -135,7 +141,7 @@ export class BytePool implements PoolAccount {
           if (!queue.delete(waiter)) return;
           if (lane.first === waiter) lane.first = undefined;
           this.#waiting -= 1;
-          removeAbortListener(ending, onAbort);
+          removeAbortListener(signal, onAbort);
           if (outcome instanceof EtcdError) reject(outcome);
           else resolve(outcome);
         },
@@ -143,7 +149,7 @@ export class BytePool implements PoolAccount {
       queue.add(waiter);
       if (lane.first !== undefined && lane.holdings.compare(waiter.owner, lane.first.owner) < 0) lane.first = waiter;
       this.#waiting += 1;
-      addAbortListener(ending, onAbort);
+      addAbortListener(signal, onAbort);
       this.#sweep ??= this.#clock.timer(SWEEP_MS, () => this.#sweepAll());
       this.#serve();
     });

@@ -1,10 +1,10 @@
-import type { LightEnding } from "./abort-listeners.ts";
+import type { LightSignal } from "./abort-listeners.ts";
 
 /**
  * An AbortController that is cheap enough for every call. It creates the real signal only on
  * demand.
  */
-export class LightAbort implements LightEnding {
+export class LightAbort implements LightSignal {
   aborted = false;
   reason: unknown;
   /** Nearly always there is one at most. */
@@ -12,7 +12,7 @@ export class LightAbort implements LightEnding {
   #moreListeners: Set<() => void> | undefined;
   #controller: AbortController | undefined;
 
-  get ending(): LightEnding {
+  get lightSignal(): LightSignal {
     return this;
   }
 

@@ -1,7 +1,7 @@
 /** Waits that end on a result, a deadline or an abort signal, whichever comes first. */
 
 import type { Clock, Timer } from "../clock.ts";
-import { addAbortListener, type Ending, removeAbortListener } from "./abort-listeners.ts";
+import { type AnySignal, addAbortListener, removeAbortListener } from "./abort-listeners.ts";
 
 /** Creates the error for an aborted wait. */
 export type AbortedError = (signal: AbortSignal) => unknown;
@@ -80,7 +80,7 @@ export function unlessAborted<T>(promise: Promise<T>, signal: AbortSignal | unde
 /** Creates the errors for an expired or aborted {@link Deadline}. */
 export interface DeadlineErrors<E extends Error> {
   readonly expired: () => E;
-  readonly aborted: (signal: Ending) => E;
+  readonly aborted: (signal: AnySignal) => E;
 }
 
 /** Ends a multi-step call at its deadline or on its caller's signal, whichever comes first. */
@@ -92,10 +92,10 @@ export class Deadline<E extends Error> {
   readonly #errors: DeadlineErrors<E>;
   readonly #endsMs: number;
   readonly #timer: Timer | undefined;
-  readonly #source: Ending | undefined;
+  readonly #source: AnySignal | undefined;
 
   /** @param timeoutMs undefined: no deadline. Call {@link done} in any case. */
-  constructor(clock: Clock, timeoutMs: number | undefined, source: Ending | undefined, errors: DeadlineErrors<E>) {
+  constructor(clock: Clock, timeoutMs: number | undefined, source: AnySignal | undefined, errors: DeadlineErrors<E>) {
     this.#clock = clock;
     this.#errors = errors;
     this.signal = this.controller.signal;
@@ -137,5 +137,5 @@ export class Deadline<E extends Error> {
     removeAbortListener(this.#source, this.#onAbort);
   }
 
-  readonly #onAbort = (): void => this.controller.abort(this.#errors.aborted(this.#source as Ending));
+  readonly #onAbort = (): void => this.controller.abort(this.#errors.aborted(this.#source as AnySignal));
 }

@@ -5,7 +5,7 @@
  * Once callers give up, the oldest calls would expire soon after their start, and none would
  * finish. A gate that need not keep the order therefore serves the newest first for a while.
  */
-import { addAbortListener, type Ending, removeAbortListener } from "../async/abort-listeners.ts";
+import { type AnySignal, addAbortListener, removeAbortListener } from "../async/abort-listeners.ts";
 import { tooManyBytes } from "../async/byte-pool.ts";
 import type { Clock } from "../clock.ts";
 import { FairQueue, type Ticket } from "./fair-queue.ts";
@@ -87,9 +87,9 @@ export class Gate {
     this.#parts.observer?.onDropped(this.#name);
   }
 
-  /** Enters with a weight of 1. Rejects with the reason of `ending`, or with too-many-requests. */
-  enter(flow: Flow, ending: Ending | undefined): Promise<void> {
-    if (ending?.aborted === true) return Promise.reject(ending.reason);
+  /** Enters with a weight of 1. Rejects with the reason of `signal`, or with too-many-requests. */
+  enter(flow: Flow, signal: AnySignal | undefined): Promise<void> {
+    if (signal?.aborted === true) return Promise.reject(signal.reason);
     if (this.tryEnter(flow)) return Promise.resolve();
     if (this.#queue.size >= GATE_WAITING_MAX && this.#queue.has(flow)) {
       this.#parts.observer?.onDropped(this.#name);
@@ -98,13 +98,13 @@ export class Gate {
     return new Promise((resolve, reject) => {
       const onAbort = (): void => {
         this.drop(ticket);
-        reject(ending?.reason);
+        reject(signal?.reason);
       };
       const ticket = this.wait(flow, 1, () => {
-        removeAbortListener(ending, onAbort);
+        removeAbortListener(signal, onAbort);
         resolve();
       });
-      addAbortListener(ending, onAbort);
+      addAbortListener(signal, onAbort);
     });
   }
 

@@ -13,7 +13,7 @@
  * A slice usually continues in promise callbacks. Node runs those between two deferred functions,
  * so each slice has a pair of them: one starts it, and the next measures it.
  */
-import { endingOf, type LightEnding } from "../async/abort-listeners.ts";
+import { type LightSignal, signalOf } from "../async/abort-listeners.ts";
 import { type CancelSignal, SLICE_MS, Slicer } from "../async/slicer.ts";
 import type { Clock } from "../clock.ts";
 import { FairQueue, type Ticket } from "./fair-queue.ts";
@@ -40,7 +40,7 @@ export interface ScheduledCall {
   /** Undefined for a caller in this process. */
   readonly flow?: Flow | undefined;
   readonly signal?: AbortSignal | undefined;
-  readonly ending?: LightEnding | undefined;
+  readonly lightSignal?: LightSignal | undefined;
   onWaited?(milliseconds: number): void;
 }
 
@@ -127,11 +127,11 @@ export class Scheduler implements GateParts {
   /** Like `nextSlice`. @throws the reason why the call has ended */
   async pause(call: ScheduledCall): Promise<void> {
     await this.nextSlice(call);
-    const ending = endingOf(call);
-    if (ending?.aborted === true) throw ending.reason;
+    const signal = signalOf(call);
+    if (signal?.aborted === true) throw signal.reason;
   }
 
-  slicer(call: ScheduledCall, signal: CancelSignal | undefined = endingOf(call)): Slicer {
+  slicer(call: ScheduledCall, signal: CancelSignal | undefined = signalOf(call)): Slicer {
     return new Slicer({ nowMs: () => this.clock.monotonicMs(), yieldNow: () => this.nextSlice(call), signal });
   }
 
@@ -165,7 +165,7 @@ export class Scheduler implements GateParts {
       return read();
     }
     const sinceMs = this.clock.monotonicMs();
-    await gate.enter(call.flow ?? this.ownFlow, endingOf(call));
+    await gate.enter(call.flow ?? this.ownFlow, signalOf(call));
     return this.#runIn(gate, call, () => {
       call.onWaited?.(this.clock.monotonicMs() - sinceMs);
       return read();
@@ -303,7 +303,7 @@ export class Scheduler implements GateParts {
     if (this.#encoding.length === 0) return;
     this.#encoding = this.#encoding.filter(({ call, gate }) => {
       if (this.#pausedCalls.has(call) || this.#lentCalls.has(call)) return true;
-      if (gate.waiting > 0 && endingOf(call)?.aborted === true) gate.onDropped();
+      if (gate.waiting > 0 && signalOf(call)?.aborted === true) gate.onDropped();
       gate.leave();
       return false;
     });

@@ -13,7 +13,7 @@ import {
   startInCluster,
 } from "../../embed/start-in-cluster.ts";
 import { createLogger } from "../log.ts";
-import { type Ending, type ProcessIo, type RunningServer, runCli } from "../run.ts";
+import { type Exit, type ProcessIo, type RunningServer, runCli } from "../run.ts";
 
 const HELP = `Usage:
 
@@ -64,7 +64,7 @@ interface Wanted {
 }
 
 /** Runs until the server has stopped; `started` receives the server. */
-export async function runJoin(words: readonly string[], io: ProcessIo, started: (server: RunningServer) => void): Promise<Ending> {
+export async function runJoin(words: readonly string[], io: ProcessIo, started: (server: RunningServer) => void): Promise<Exit> {
   if (words.some((word) => /^--?(h|help)$/.test(word))) {
     io.stdout(HELP);
     return { status: 0 };

@@ -6,7 +6,7 @@ import { systemText } from "../../base/text/system-errors.ts";
 import { ExitError, type Invocation } from "../cobra/command.ts";
 import type { FlagSet } from "../cobra/flags.ts";
 import { createLogger, type ProcessLogger } from "../log.ts";
-import { type Ending, firstSignal, type ProcessIo } from "../run.ts";
+import { type Exit, firstSignal, type ProcessIo } from "../run.ts";
 import { ServiceManager } from "../systemd/service-manager.ts";
 
 const CLOSE_MS = 5000;
@@ -16,7 +16,7 @@ export interface ProxyContext {
   readonly io: ProcessIo;
   readonly words: readonly string[];
   /** Set by a command that a signal has ended. */
-  ending?: Ending;
+  ending?: Exit;
   stdout(data: string | Uint8Array): void;
 }
 

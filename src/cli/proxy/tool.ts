@@ -1,7 +1,7 @@
 /** `holdfast gateway` and `holdfast grpc-proxy`, put together. */
 import { type Command, runTool, type Tool } from "../cobra/command.ts";
 import { completionCommand } from "../cobra/completion.ts";
-import type { Ending, ProcessIo } from "../run.ts";
+import type { Exit, ProcessIo } from "../run.ts";
 import type { ProxyContext } from "./context.ts";
 import { gateway } from "./gateway-command.ts";
 import { grpcProxy } from "./grpc-proxy-command.ts";
@@ -18,7 +18,7 @@ const tool: Tool<ProxyContext> = {
 };
 
 /** Runs until the proxy has ended. */
-export async function runProxy(words: readonly string[], io: ProcessIo): Promise<Ending> {
+export async function runProxy(words: readonly string[], io: ProcessIo): Promise<Exit> {
   const stdout = (data: string | Uint8Array): void => io.stdout(typeof data === "string" ? data : Buffer.from(data).toString("utf8"));
   const context: ProxyContext = { io, words, stdout };
   const status = await runTool(tool, words, context, { stdout, stderr: (text) => io.stderr(text) });

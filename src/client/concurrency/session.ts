@@ -8,7 +8,7 @@ import { EtcdError } from "../../base/errors.ts";
 import type { EtcdClient } from "../client.ts";
 import { hexLease } from "../coding.ts";
 import { type CallOptions, pause } from "../deadline.ts";
-import { Ending } from "../ending.ts";
+import { EndSignal } from "../end-signal.ts";
 import { InvalidUseError } from "../errors.ts";
 import type { LeaseInput } from "../ids.ts";
 import type { Lease } from "../lease.ts";
@@ -53,7 +53,7 @@ export class Session<V = string, K = string> {
   readonly raw: EtcdClient<Uint8Array, Uint8Array>;
   readonly lease: Lease;
   /** @internal Ends with a `LeaseLostError` when the lease is lost. */
-  readonly over = new Ending();
+  readonly over = new EndSignal();
   /**
    * Serializes the local callers that want the same key.
    * @internal

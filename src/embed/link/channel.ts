@@ -2,7 +2,7 @@
 
 import { performance } from "node:perf_hooks";
 import * as api from "../../api/index.ts";
-import { addAbortListener, type Ending, endingOf, removeAbortListener } from "../../base/async/abort-listeners.ts";
+import { type AnySignal, addAbortListener, removeAbortListener, signalOf } from "../../base/async/abort-listeners.ts";
 import type { Carried } from "../../base/async/byte-pool.ts";
 import { concatBytes } from "../../base/bytes/bytes.ts";
 import type { Scheduler } from "../../base/scheduler/scheduler.ts";
@@ -296,11 +296,11 @@ export class ThreadChannel implements Channel {
   #begin(kind: number, waiting: UnaryResponse | undefined, method: object, context: CallerContext): number {
     const call = this.#number(waiting);
     const { token, requireLeader, commonName, deadlineMs = 0 } = context;
-    const ending = endingOf(context);
+    const signal = signalOf(context);
     const facts: ContextFacts | undefined =
       token === undefined && commonName === undefined && requireLeader !== true ? undefined : { token, requireLeader, commonName };
     this.#link.send(
-      kind | (ending === undefined ? 0 : CAN_BE_CANCELED) | (context.form === "pieces" ? TAKES_PIECES : 0),
+      kind | (signal === undefined ? 0 : CAN_BE_CANCELED) | (context.form === "pieces" ? TAKES_PIECES : 0),
       call,
       (METHODS.get(method) as number) | (this.#flows.positionOf(context.flow) << METHOD_BITS),
       writer.view(),
@@ -308,9 +308,9 @@ export class ThreadChannel implements Channel {
       // Clocks of threads begin at different times.
       deadlineMs === 0 ? 0 : Math.max(1, deadlineMs - performance.now()),
     );
-    if (waiting !== undefined && (ending !== undefined || context.onWaited !== undefined)) {
+    if (waiting !== undefined && (signal !== undefined || context.onWaited !== undefined)) {
       waiting.context = context;
-      waiting.done = this.#cancelWith(ending, call);
+      waiting.done = this.#cancelWith(signal, call);
     }
     return call;
   }
@@ -318,7 +318,7 @@ export class ThreadChannel implements Channel {
   #open(kind: number, method: AnyMethod, context: CallerContext): OpenStream {
     if (this.#end !== undefined) throw this.#end;
     const number = this.#begin(kind, undefined, method, context);
-    const release = this.#cancelWith(endingOf(context), number);
+    const release = this.#cancelWith(signalOf(context), number);
     const type = method.response;
     let closed = false;
     const stream: OpenStream = {
@@ -360,11 +360,11 @@ export class ThreadChannel implements Channel {
    * Forwards a cancellation. The member still responds, because only it knows whether the call took
    * effect. Returns a function that removes the listener.
    */
-  #cancelWith(ending: Ending | undefined, call: number): () => void {
-    if (ending === undefined) return nothing;
+  #cancelWith(signal: AnySignal | undefined, call: number): () => void {
+    if (signal === undefined) return nothing;
     const cancel = (): void => this.#notify(RequestKind.cancel, call);
-    addAbortListener(ending, cancel);
-    return () => removeAbortListener(ending, cancel);
+    addAbortListener(signal, cancel);
+    return () => removeAbortListener(signal, cancel);
   }
 }
 

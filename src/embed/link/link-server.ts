@@ -64,7 +64,7 @@ export class LinkServer {
 
   /** The caller has gone, or has closed the member. */
   close(): void {
-    for (const call of this.#cancelable) call?.ending.abort(rpcError("canceled"));
+    for (const call of this.#cancelable) call?.lightSignal.abort(rpcError("canceled"));
     for (const stream of this.#streams.values()) stream.close();
     this.#streams.clear();
     this.#lent.close();
@@ -77,7 +77,7 @@ export class LinkServer {
         this.#unary(call, methodOf(target), body, this.#context(kind, call, target, extra, ms));
         return;
       case RequestKind.cancel:
-        this.#cancelable[target]?.ending.abort(rpcError("canceled"));
+        this.#cancelable[target]?.lightSignal.abort(rpcError("canceled"));
         return;
       case RequestKind.openStream:
       case RequestKind.openWatch:

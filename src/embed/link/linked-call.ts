@@ -49,9 +49,9 @@ export class CrossedCall implements CallContext {
 
 /** One that its caller may cancel. */
 export class CancelableCall extends CrossedCall {
-  readonly ending = new LightAbort();
+  readonly lightSignal = new LightAbort();
 
   get signal(): AbortSignal {
-    return this.ending.signal;
+    return this.lightSignal.signal;
   }
 }

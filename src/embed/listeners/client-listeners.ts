@@ -19,7 +19,7 @@ import {
 } from "../../transports/index.ts";
 import type { WorkerAccess } from "../handle/etcd-server.ts";
 import { type EmbedContext, httpBasics } from "../instance/context.ts";
-import { boundUrl, byAddress, clientPort, handOver } from "./client-ports.ts";
+import { boundUrl, byAddress, clientPort, dispatch } from "./client-ports.ts";
 import type { ClientThreads } from "./client-threads.ts";
 import type { MetricsListeners } from "./metrics-listeners.ts";
 import type { WorkerPort } from "./worker-port.ts";
@@ -74,8 +74,8 @@ export class ClientListeners {
   async bindWorkerPort(): Promise<void> {
     const { WorkerPort: Port } = await import("./worker-port.ts");
     const port = new Port({
-      onGrpc: (socket) => handOver(socket, { remote: remoteAddressOf(socket), isPinned: true }, this.#grpc),
-      onHttp: (socket) => handOver(socket, { remote: remoteAddressOf(socket) }, this.#http),
+      onGrpc: (socket) => dispatch(socket, { remote: remoteAddressOf(socket), isPinned: true }, this.#grpc),
+      onHttp: (socket) => dispatch(socket, { remote: remoteAddressOf(socket) }, this.#http),
       onError: (error) => this.#context.logger.warn({ error: error.message }, "worker listener failed"),
     });
     this.#workers = { port, access: await port.listen() };

@@ -37,7 +37,7 @@ export function clientPort([url, ...more]: readonly [ListenUrl, ...ListenUrl[]],
     scheduler: parts.scheduler,
     address: addressOf(url, listen),
     connections,
-    http: http === undefined ? undefined : (socket, peer) => handOver(socket, peer, http()),
+    http: http === undefined ? undefined : (socket, peer) => dispatch(socket, peer, http()),
     http2: http2Handler({ http, grpc }),
     tls: tls === undefined ? undefined : { ...tls, optional: more.length > 0 },
     onError: (error) => logger.warn({ error: error.message }, "client listener failed"),
@@ -62,7 +62,7 @@ function logRejection(logger: Logger, message: string, { remoteAddress, serverNa
   logger.warn({ "remote-addr": remoteAddress, "server-name": serverName, error: reason }, message);
 }
 
-export function handOver<Peer>(socket: Socket, peer: Peer, app: { handle(socket: Socket, peer: Peer): void } | undefined): void {
+export function dispatch<Peer>(socket: Socket, peer: Peer, app: { handle(socket: Socket, peer: Peer): void } | undefined): void {
   if (app === undefined) socket.destroy();
   else app.handle(socket, peer);
 }

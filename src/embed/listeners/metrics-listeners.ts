@@ -6,7 +6,7 @@ import type { Services } from "../../server/index.ts";
 import { buildMetricsApp, ClientPort, EvictingConnectionLimit, type HttpApp, http2Handler } from "../../transports/index.ts";
 import { type EmbedContext, httpBasics } from "../instance/context.ts";
 import { rejectingServices, switchingHealth } from "../instance/switching-services.ts";
-import { addressOf, handOver, portTls } from "./client-ports.ts";
+import { addressOf, dispatch, portTls } from "./client-ports.ts";
 
 /**
  * Metrics connections have their own limit, so that monitoring works when client connections are
@@ -40,7 +40,7 @@ export class MetricsListeners {
         clock,
         address: addressOf(url, listen),
         connections: forOperators,
-        http: (socket) => handOver(socket, {}, this.#http),
+        http: (socket) => dispatch(socket, {}, this.#http),
         http2: http2Handler({ http: () => this.#http, grpc: undefined }),
         tls: url.secure ? portTls(this.#context.tls.client, logger) : undefined,
         onError: (error) => logger.warn({ error: error.message }, "metrics listener failed"),

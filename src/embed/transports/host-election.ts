@@ -60,7 +60,7 @@ export class HostElection {
   }
 
   /** Frees the lock for the requester. The member must be closed. */
-  async handOver(): Promise<void> {
+  async resign(): Promise<void> {
     const { clock, directory } = this.#options;
     await directory.release();
     this.#abstainsUntilMs = clock.monotonicMs() + HEAD_START_MS;
@@ -76,7 +76,7 @@ export class HostElection {
     const yields = this.isOutranked || (lost.length > 0 && !outranks(options, last));
     if (yields && this.#abstainsUntilMs === undefined) {
       // Only taking the lock shows that it is free.
-      await this.handOver();
+      await this.resign();
       return false;
     }
     directory.setRequest(undefined);

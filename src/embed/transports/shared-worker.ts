@@ -136,7 +136,7 @@ export class SharedWorkerTransport implements MemberTransport {
     for (;;) {
       await this.#followHost();
       await this.#hostUntilOutranked();
-      await this.#handOver();
+      await this.#stopHosting();
     }
   }
 
@@ -168,7 +168,7 @@ export class SharedWorkerTransport implements MemberTransport {
   }
 
   /** The member returns immediately, so it does not leave. New calls wait for the next host. */
-  async #handOver(): Promise<void> {
+  async #stopHosting(): Promise<void> {
     const member = this.#member;
     this.logger.info({}, "handing the member over to a process that has more options");
     this.#channel.switchTo(undefined);
@@ -177,7 +177,7 @@ export class SharedWorkerTransport implements MemberTransport {
     if (member !== undefined) await this.#options.hosting.handOver(member, "move");
     await member?.close();
     this.#member = undefined;
-    await this.#election.handOver();
+    await this.#election.resign();
   }
 
   /** Calls the member of another process, until this process is the host. */

@@ -207,7 +207,7 @@ export class PeerLink implements MemberLink {
   }
 
   request(kind: PeerRequestKind, body: Uint8Array, options: PeerRequestOptions): Promise<Uint8Array> {
-    const signal = options.ending ?? options.signal;
+    const signal = options.lightSignal ?? options.signal;
     if (this.#closed) return Promise.reject(new PeerTransportClosedError());
     if (signal.aborted) return Promise.reject(signal.reason);
     if (this.#state === "idle") this.start();

@@ -4,7 +4,7 @@
  * peer are dropped, and the peer is reported to raft as unreachable.
  */
 
-import type { LightEnding } from "../../base/async/abort-listeners.ts";
+import type { LightSignal } from "../../base/async/abort-listeners.ts";
 import type { ClusterId, LogIndex, MemberId } from "../../base/ids.ts";
 import type { Message, SnapshotRequest } from "../../raft/index.ts";
 import type { Announcement } from "./announcements.ts";
@@ -93,7 +93,7 @@ export type PeerRequestKind =
 
 export interface PeerRequestOptions {
   /** A cheaper equivalent of `signal`, for code that only listens for the abort. */
-  readonly ending?: LightEnding | undefined;
+  readonly lightSignal?: LightSignal | undefined;
   readonly signal: AbortSignal;
   /** The auth token of the originating client. etcd members use it to authorize a promotion. */
   readonly token?: string | undefined;

@@ -10,7 +10,7 @@
 
 import * as api from "../../api/index.ts";
 import { abortError, rpcError } from "../../api/rpc-errors.ts";
-import type { Ending } from "../../base/async/abort-listeners.ts";
+import type { AnySignal } from "../../base/async/abort-listeners.ts";
 import { unlessAborted } from "../../base/async/waiting.ts";
 import type { Clock, Timer } from "../../base/clock.ts";
 import { EtcdError } from "../../base/errors.ts";
@@ -43,9 +43,9 @@ export interface LeaseKeeperOptions {
   isFenced?(): boolean;
   term(): Term;
   /** See `Leadership.tenure`. */
-  tenure(): Ending;
+  tenure(): AnySignal;
   appliedIndex(): LogIndex;
-  waitApplied(index: LogIndex, signal: Ending): Promise<void>;
+  waitApplied(index: LogIndex, signal: AnySignal): Promise<void>;
   /**
    * The user that revokes expired leases when authentication is enabled. etcd members accept only
    * `root`.
@@ -54,7 +54,7 @@ export interface LeaseKeeperOptions {
   /** This member is the whole cluster, so its leadership needs no confirmation. */
   leadsAlone(): boolean;
   /** Resolves when a quorum has confirmed the leader. */
-  confirmLeadership(signal: Ending): Promise<void>;
+  confirmLeadership(signal: AnySignal): Promise<void>;
   readonly heartbeatMs: number;
   readonly electionMs: number;
   readonly requestTimeoutMs: number;
@@ -178,7 +178,7 @@ export class LeaseKeeper {
    * Renews on the leader. Returns the TTL, or 0 if the lease does not exist.
    * @throws not-primary-lessor or leader-changed when the caller should retry with the next leader
    */
-  async renew(id: LeaseId, signal: Ending | undefined): Promise<number> {
+  async renew(id: LeaseId, signal: AnySignal | undefined): Promise<number> {
     const options = this.#options;
     if (this.#fencedSinceMs !== undefined) this.#followFence();
     // A keep-alive counts on arrival. Extending a lease is always safe; only the response waits.
@@ -192,11 +192,11 @@ export class LeaseKeeper {
       switch (keepAlive.outcome) {
         case "renewed":
           if (options.lessor().storedDeadlineMs(id) !== undefined) {
-            await this.#waitForLog(signal, (ending) =>
-              this.#deadlines.move(id, keepAlive.ttlSeconds, (deadlineMs) => checkpoints.clear(id, { ending }, deadlineMs)),
+            await this.#waitForLog(signal, (lightSignal) =>
+              this.#deadlines.move(id, keepAlive.ttlSeconds, (deadlineMs) => checkpoints.clear(id, { lightSignal }, deadlineMs)),
             );
           } else if (keepAlive.checkpointed || checkpoints.isPending(id)) {
-            await this.#waitForLog(signal, (ending) => checkpoints.clear(id, { ending }));
+            await this.#waitForLog(signal, (lightSignal) => checkpoints.clear(id, { lightSignal }));
           }
           // Revoked while it waited for the log: the keep-alive came too late
           // (test/failure-catalogue.md: BL2).
@@ -209,7 +209,7 @@ export class LeaseKeeper {
           throw rpcError("not-primary-lessor");
         case "expired":
           // Not 0 yet: if this leader fails before the revocation commits, the lease lives on.
-          await this.#waitForLog(signal, (ending) => this.#waitForEnd(id, ending));
+          await this.#waitForLog(signal, (lightSignal) => this.#waitForEnd(id, lightSignal));
           break;
         default:
           keepAlive satisfies never;
@@ -230,7 +230,7 @@ export class LeaseKeeper {
    *
    * @throws not-primary-lessor or leader-changed when the caller should retry with the next leader
    */
-  awaitCurrent(id: LeaseId, signal: Ending | undefined): Promise<void> | undefined {
+  awaitCurrent(id: LeaseId, signal: AnySignal | undefined): Promise<void> | undefined {
     const options = this.#options;
     if (!options.isLeader()) throw rpcError("not-primary-lessor");
     if (this.#fencedSinceMs !== undefined) this.#followFence();
@@ -248,7 +248,7 @@ export class LeaseKeeper {
   }
 
   /** Ends with the leadership: with a hung disk, a former leader cannot send in a new term. */
-  async #confirm(signal: Ending | undefined): Promise<void> {
+  async #confirm(signal: AnySignal | undefined): Promise<void> {
     const bound = new LeaderBound(signal, this.#options.tenure());
     try {
       await this.#options.confirmLeadership(bound);
@@ -257,22 +257,24 @@ export class LeaseKeeper {
     }
   }
 
-  #awaitChanges(id: LeaseId, signal: Ending | undefined): Promise<void> | undefined {
+  #awaitChanges(id: LeaseId, signal: AnySignal | undefined): Promise<void> | undefined {
     const options = this.#options;
     if (!options.lessor().primary) throw rpcError("not-primary-lessor");
     const catchingUp = this.#deadlines.catchingUp(id);
     if (catchingUp !== undefined)
-      return this.#waitForLog(signal, (ending) => unlessAborted(catchingUp, ending.signal)).then(() => this.#awaitChanges(id, signal));
+      return this.#waitForLog(signal, (lightSignal) => unlessAborted(catchingUp, lightSignal.signal)).then(() =>
+        this.#awaitChanges(id, signal),
+      );
     const index = this.#unapplied.lastChange(id);
     if (index <= options.appliedIndex()) return undefined;
-    return this.#waitForLog(signal, (ending) => options.waitApplied(index, ending));
+    return this.#waitForLog(signal, (lightSignal) => options.waitApplied(index, lightSignal));
   }
 
   /**
    * A keep-alive stream responds in order, so a request that waits here also holds up the
    * requests for other leases after it. A long wait counts as a stall.
    */
-  async #waitForLog(signal: Ending | undefined, wait: (ending: LeaderBound) => Promise<unknown>): Promise<void> {
+  async #waitForLog(signal: AnySignal | undefined, wait: (lightSignal: LeaderBound) => Promise<unknown>): Promise<void> {
     const { clock, requestTimeoutMs } = this.#options;
     const deadline = new CallDeadline(clock, requestTimeoutMs, signal);
     const bound = new LeaderBound(deadline, this.#options.tenure());

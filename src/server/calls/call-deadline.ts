@@ -1,5 +1,5 @@
 import { abortError, rpcError } from "../../api/rpc-errors.ts";
-import { addAbortListener, type Ending, removeAbortListener } from "../../base/async/abort-listeners.ts";
+import { type AnySignal, addAbortListener, removeAbortListener } from "../../base/async/abort-listeners.ts";
 import { LightAbort } from "../../base/async/light-abort.ts";
 import type { Clock, Timer } from "../../base/clock.ts";
 
@@ -9,11 +9,11 @@ import type { Clock, Timer } from "../../base/clock.ts";
  */
 export class CallDeadline extends LightAbort {
   readonly token: string | undefined;
-  readonly #caller: Ending | undefined;
+  readonly #caller: AnySignal | undefined;
   readonly #timer: Timer;
-  readonly #onCallerGone = (): void => this.abort(abortError(this.#caller as Ending));
+  readonly #onCallerGone = (): void => this.abort(abortError(this.#caller as AnySignal));
 
-  constructor(clock: Clock, timeoutMs: number, caller: Ending | undefined, token?: string) {
+  constructor(clock: Clock, timeoutMs: number, caller: AnySignal | undefined, token?: string) {
     super();
     this.token = token;
     this.#caller = caller;

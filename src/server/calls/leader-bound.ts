@@ -1,5 +1,5 @@
 import { abortError } from "../../api/rpc-errors.ts";
-import { addAbortListener, type Ending, removeAbortListener } from "../../base/async/abort-listeners.ts";
+import { type AnySignal, addAbortListener, removeAbortListener } from "../../base/async/abort-listeners.ts";
 import { LightAbort } from "../../base/async/light-abort.ts";
 
 /**
@@ -8,12 +8,12 @@ import { LightAbort } from "../../base/async/light-abort.ts";
  */
 export class LeaderBound extends LightAbort {
   readonly token: string | undefined;
-  readonly #call: Ending | undefined;
-  readonly #tenure: Ending;
+  readonly #call: AnySignal | undefined;
+  readonly #tenure: AnySignal;
   readonly #onEnd = (): void => this.abort(abortError(this.#call?.aborted === true ? this.#call : this.#tenure));
 
   /** @param tenure see `Leadership.tenure` */
-  constructor(call: Ending | undefined, tenure: Ending, token?: string) {
+  constructor(call: AnySignal | undefined, tenure: AnySignal, token?: string) {
     super();
     this.token = token;
     this.#call = call;

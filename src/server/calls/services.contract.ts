@@ -4,7 +4,7 @@
  * transport. Functions reject only with EtcdError. Any other error is a bug and stops the member.
  */
 import type * as api from "../../api/index.ts";
-import type { LightEnding } from "../../base/async/abort-listeners.ts";
+import type { LightSignal } from "../../base/async/abort-listeners.ts";
 import type { Carried } from "../../base/async/byte-pool.ts";
 import type { Flow } from "../../base/scheduler/flow.ts";
 
@@ -30,8 +30,8 @@ export interface CallContext {
    * exceeded) or anything else (treated as canceled).
    */
   readonly signal?: AbortSignal | undefined;
-  /** @internal A cheaper alternative to `signal` for code that only listens for the abort. See `endingOf`. */
-  readonly ending?: LightEnding | undefined;
+  /** @internal A cheaper alternative to `signal` for code that only listens for the abort. See `signalOf`. */
+  readonly lightSignal?: LightSignal | undefined;
   /** The caller's deadline in monotonic ms. 0 or undefined means none. */
   readonly deadlineMs?: number | undefined;
   /** Reports time spent in deliberate queueing, which does not make the request count as slow. */

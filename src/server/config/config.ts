@@ -1,5 +1,5 @@
 import type { PasswordHasher, TokenProvider } from "../../auth/index.ts";
-import type { Ending } from "../../base/async/abort-listeners.ts";
+import type { AnySignal } from "../../base/async/abort-listeners.ts";
 import type { BytePool } from "../../base/async/byte-pool.ts";
 import type { Clock } from "../../base/clock.ts";
 import type { Disk } from "../../base/disk.ts";
@@ -181,5 +181,5 @@ export interface ServerDependencies {
   /** The listeners of this thread use it too. Default: one of its own. */
   readonly scheduler?: Scheduler | undefined;
   /** Default: simple tokens. */
-  readonly tokens?: TokenProvider<Ending> | undefined;
+  readonly tokens?: TokenProvider<AnySignal> | undefined;
 }

@@ -91,7 +91,7 @@ export class DiskWatchdog {
   /** The last leader other than this member, until this member has taken over. */
   #predecessor: MemberId = NO_MEMBER;
   #isCheckingPredecessor = false;
-  #handedOverMs = Number.NEGATIVE_INFINITY;
+  #transferredMs = Number.NEGATIVE_INFINITY;
   #ticksUntilTransfer = 0;
   #failedTarget: MemberId = NO_MEMBER;
   #problem: string | undefined;
@@ -166,7 +166,7 @@ export class DiskWatchdog {
     const status = await this.#statusOf(id);
     this.#isCheckingPredecessor = false;
     const { realMs, heartbeatMs, electionTicks } = this.#options;
-    const cameBack = realMs() - this.#handedOverMs < HELPED_AFTER * electionTicks * heartbeatMs;
+    const cameBack = realMs() - this.#transferredMs < HELPED_AFTER * electionTicks * heartbeatMs;
     this.#backoff.onTakeover({ predecessorLags: status === undefined ? cameBack : reportsSlowDisk(status) });
   }
 
@@ -270,7 +270,7 @@ export class DiskWatchdog {
     }
     this.#failedTarget = NO_MEMBER;
     logger.warn({ transferee: hexId(to), reason: this.#problem }, "transferring leadership because of a slow disk");
-    this.#handedOverMs = this.#options.realMs();
+    this.#transferredMs = this.#options.realMs();
     this.#options.onTransfer();
     try {
       await leadership.transfer(to, { untilAborted: true });

@@ -2,7 +2,7 @@
 
 import type { MemberRecord } from "../../api/member-change.ts";
 import { abortError, rpcError } from "../../api/rpc-errors.ts";
-import type { Ending } from "../../base/async/abort-listeners.ts";
+import type { AnySignal } from "../../base/async/abort-listeners.ts";
 import { LightAbort } from "../../base/async/light-abort.ts";
 import type { Clock, Timer } from "../../base/clock.ts";
 import type { EtcdError } from "../../base/errors.ts";
@@ -58,7 +58,7 @@ export class Leadership {
   }
 
   /** Aborted with "leader-changed" when {@link leader} changes next. */
-  get tenure(): Ending {
+  get tenure(): AnySignal {
     return this.#tenure;
   }
 
@@ -170,7 +170,7 @@ export class Leadership {
   }
 
   /** Before a graceful shutdown. A failure only costs the other members an election timeout. */
-  async handOver(to: MemberId): Promise<void> {
+  async tryTransfer(to: MemberId): Promise<void> {
     const { logger } = this.#options;
     try {
       await this.transfer(to, { untilAborted: true });

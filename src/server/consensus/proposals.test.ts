@@ -190,14 +190,14 @@ test("a proposal that raft did not take is offered again soon, whatever else wai
 test("writes beyond the window wait in order, and a quiet connection's write passes them", async () => {
   const { proposals, proposed, ends, submit, pass } = stage();
   const flow = new Flow("proxy");
-  const ending = new LightAbort();
+  const lightSignal = new LightAbort();
   for (let n = 0; n < WINDOW_WRITES; n++) submit("early", { flow });
   submit("first", { flow });
-  submit("canceled", { flow, ending });
+  submit("canceled", { flow, lightSignal });
   submit("second", { flow });
   submit("quiet", { flow: new Flow("proxy") });
   submit("own");
-  ending.abort(undefined);
+  lightSignal.abort(undefined);
   for (const { id } of proposed.splice(0, WINDOW_WRITES)) proposals.take(id);
   await pass(0);
   for (const { id } of proposed) proposals.take(id)?.resolve(undefined);
@@ -241,12 +241,12 @@ test("once a write has expired, those that have waited for half of their time ar
   const { proposals, proposed, ends, submit, pass } = stage();
   const flow = new Flow("a");
   for (let n = 0; n < WINDOW_WRITES; n++) submit("early", { flow });
-  const ending = new LightAbort();
-  submit("expired", { flow, ending, deadlineMs: 100 });
+  const lightSignal = new LightAbort();
+  submit("expired", { flow, lightSignal, deadlineMs: 100 });
   submit("late", { flow, deadlineMs: 190 });
   submit("in time", { flow, deadlineMs: 500 });
   await pass(100);
-  ending.abort(undefined);
+  lightSignal.abort(undefined);
   for (const { id } of proposed.splice(0)) proposals.take(id);
   await pass(0);
   expect([proposed.length, ...ends]).toEqual([1, "expired canceled", "late deadline-exceeded"]);

@@ -7,7 +7,7 @@
 import { AlarmAction, AlarmRequest } from "../../api/index.ts";
 import { abortError, rpcError } from "../../api/rpc-errors.ts";
 import { lowWord, splitBigint } from "../../api/wire/int64.ts";
-import { addAbortListener, type Ending, endingOf, removeAbortListener } from "../../base/async/abort-listeners.ts";
+import { type AnySignal, addAbortListener, removeAbortListener, signalOf } from "../../base/async/abort-listeners.ts";
 import { EMPTY_BYTES } from "../../base/bytes/bytes.ts";
 import type { Clock, Timer } from "../../base/clock.ts";
 import type { EtcdError } from "../../base/errors.ts";
@@ -263,7 +263,7 @@ export class Proposals {
     proposeOther: (() => ProposeConfChangeOutcome) | undefined,
     context: CallContext,
   ): Promise<Result> {
-    const signal = endingOf(context);
+    const signal = signalOf(context);
     if (signal?.aborted === true) return Promise.reject(abortError(signal));
     const proposal = new Proposal(id, request, data, proposeOther, this.#options.clock.monotonicMs());
     this.#pending.add(proposal);
@@ -291,7 +291,7 @@ export class Proposals {
     });
   }
 
-  #endWith(signal: Ending, proposal: Proposal): void {
+  #endWith(signal: AnySignal, proposal: Proposal): void {
     const onAbort = (): void => this.#finish(proposal, abortError(signal));
     addAbortListener(signal, onAbort);
     proposal.detach = () => removeAbortListener(signal, onAbort);

@@ -6,7 +6,7 @@
  */
 
 import { abortError, rpcError } from "../../api/rpc-errors.ts";
-import { addAbortListener, type Ending, removeAbortListener } from "../../base/async/abort-listeners.ts";
+import { type AnySignal, addAbortListener, removeAbortListener } from "../../base/async/abort-listeners.ts";
 import type { Clock, Timer } from "../../base/clock.ts";
 import type { EtcdError } from "../../base/errors.ts";
 import type { LogIndex } from "../../base/ids.ts";
@@ -67,7 +67,7 @@ export class ReadBarrier {
   /**
    * Resolves when the local state includes everything that was committed when the call was made.
    */
-  wait(signal?: Ending): Promise<void> {
+  wait(signal?: AnySignal): Promise<void> {
     return this.#join(true, this.#options.waitersMax, signal);
   }
 
@@ -75,11 +75,11 @@ export class ReadBarrier {
    * Resolves when a quorum has confirmed the leader after the call was made. Does not wait for the
    * apply loop. Its limit is higher than that of readers, because lease keep-alives depend on it.
    */
-  confirm(signal?: Ending): Promise<void> {
+  confirm(signal?: AnySignal): Promise<void> {
     return this.#join(false, 2 * this.#options.waitersMax, signal);
   }
 
-  #join(reads: boolean, waitingMax: number, signal: Ending | undefined): Promise<void> {
+  #join(reads: boolean, waitingMax: number, signal: AnySignal | undefined): Promise<void> {
     if (this.#stopped !== undefined) return Promise.reject(this.#stopped);
     if (signal?.aborted === true) return Promise.reject(abortError(signal));
     if (this.#waiting >= waitingMax) return Promise.reject(rpcError("too-many-requests"));

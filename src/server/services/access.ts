@@ -7,7 +7,7 @@
 import { DeleteRangeRequest } from "../../api/index.ts";
 import { rpcError } from "../../api/rpc-errors.ts";
 import { type AuthStore, type Identity, type Permissions, requireDeleteRange, type TokenProvider } from "../../auth/index.ts";
-import { type Ending, endingOf } from "../../base/async/abort-listeners.ts";
+import { type AnySignal, signalOf } from "../../base/async/abort-listeners.ts";
 import type { Revision } from "../../base/ids.ts";
 import type { CallContext } from "../calls/services.contract.ts";
 import { Subscriptions } from "./subscriptions.ts";
@@ -15,7 +15,7 @@ import { Subscriptions } from "./subscriptions.ts";
 export interface AccessOptions {
   /** The current one: a snapshot from the leader replaces it. */
   auth(): AuthStore;
-  readonly tokens: TokenProvider<Ending>;
+  readonly tokens: TokenProvider<AnySignal>;
   /** Use the CN of a verified client certificate as the user name. */
   readonly clientCertAuth: boolean;
   readonly defer: (fn: () => void) => void;
@@ -43,7 +43,7 @@ export class Access {
     const auth = this.#options.auth();
     if (!auth.enabled) return undefined;
     if (context.actingUser !== undefined) return { username: context.actingUser(), revision: auth.revision };
-    if (context.token !== undefined) return this.#options.tokens.identify(context.token, endingOf(context));
+    if (context.token !== undefined) return this.#options.tokens.identify(context.token, signalOf(context));
     const username = this.usernameWithoutToken(context);
     return username === undefined ? undefined : { username, revision: auth.revision };
   }

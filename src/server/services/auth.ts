@@ -1,8 +1,8 @@
 import * as api from "../../api/index.ts";
 import { rpcError } from "../../api/rpc-errors.ts";
 import { checkPassword, impossibleHash, newSalt, type PasswordHasher, type TokenProvider } from "../../auth/index.ts";
-import type { Ending } from "../../base/async/abort-listeners.ts";
-import { endingOf } from "../../base/async/abort-listeners.ts";
+import type { AnySignal } from "../../base/async/abort-listeners.ts";
+import { signalOf } from "../../base/async/abort-listeners.ts";
 import { base64Text, utf8Bytes } from "../../base/bytes/bytes.ts";
 import type { Random } from "../../base/random.ts";
 import { CallDeadline } from "../calls/call-deadline.ts";
@@ -26,7 +26,7 @@ const GROWING: ReadonlySet<AuthRequestKind> = new Set(["auth-user-add", "auth-ro
 
 export interface AuthDependencies {
   readonly passwords: PasswordHasher;
-  readonly tokens: TokenProvider<Ending>;
+  readonly tokens: TokenProvider<AnySignal>;
   readonly random: Random;
   readonly bcryptCost: number;
 }
@@ -59,7 +59,7 @@ export function createAuthService(core: AuthCore, deps: AuthDependencies): AuthS
 
   async function authenticate(request: api.AuthenticateRequest, context: CallContext): Promise<api.AuthenticateResponse> {
     core.admit(context);
-    const barrier = core.linearizable(endingOf(context));
+    const barrier = core.linearizable(signalOf(context));
     if (barrier !== undefined) await barrier;
     return within(context, (signal) => logIn(request, signal));
   }
@@ -111,14 +111,14 @@ export function createAuthService(core: AuthCore, deps: AuthDependencies): AuthS
     const caller = await core.access.identify(context);
     const username = caller?.username ?? "";
     if (core.state.auth.adminError(username) === undefined) return;
-    const barrier = core.linearizable(endingOf(context));
+    const barrier = core.linearizable(signalOf(context));
     if (barrier !== undefined) await barrier;
     core.state.auth.requireAdmin(username);
   }
 
   /** Runs `work` until the hashing timeout or the caller's cancellation. */
   async function within<Result>(context: CallContext, work: (signal: AbortSignal) => Promise<Result>): Promise<Result> {
-    const deadline = new CallDeadline(core.clock, HASHING_TIMEOUT_MS, endingOf(context));
+    const deadline = new CallDeadline(core.clock, HASHING_TIMEOUT_MS, signalOf(context));
     try {
       return await work(deadline.signal);
     } finally {

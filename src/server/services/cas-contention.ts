@@ -11,7 +11,7 @@
  */
 
 import { abortError } from "../../api/rpc-errors.ts";
-import { addAbortListener, type Ending, removeAbortListener } from "../../base/async/abort-listeners.ts";
+import { type AnySignal, addAbortListener, removeAbortListener } from "../../base/async/abort-listeners.ts";
 import type { KeyString } from "../../base/bytes/bytes.ts";
 import type { Clock, Timer } from "../../base/clock.ts";
 import { TextMap } from "../../base/collections/text-map.ts";
@@ -121,12 +121,12 @@ export class KeyQueue {
    * Resolves with true when the caller holds the write slot, which it must release, or with false
    * after `waitMs`. Rejects if the signal aborts.
    */
-  wait(waitMs: number, signal: Ending | undefined): Promise<boolean> {
+  wait(waitMs: number, signal: AnySignal | undefined): Promise<boolean> {
     if (signal?.aborted === true) return Promise.reject(abortError(signal));
     if (waitMs <= 0 || this.#waiting.size >= WAITING_MAX) return Promise.resolve(false);
     return new Promise((resolve, reject) => {
       const onAbort = (): void => {
-        if (this.#remove(waiter)) reject(abortError(signal as Ending));
+        if (this.#remove(waiter)) reject(abortError(signal as AnySignal));
       };
       const waiter: Waiter = {
         resolve,

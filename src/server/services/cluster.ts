@@ -1,7 +1,7 @@
 import * as api from "../../api/index.ts";
 import { type MemberRecord, toMessage } from "../../api/member-change.ts";
 import { rpcError } from "../../api/rpc-errors.ts";
-import { endingOf } from "../../base/async/abort-listeners.ts";
+import { signalOf } from "../../base/async/abort-listeners.ts";
 import { pause } from "../../base/async/waiting.ts";
 import { EMPTY_BYTES } from "../../base/bytes/bytes.ts";
 import { EtcdError } from "../../base/errors.ts";
@@ -86,7 +86,7 @@ export function createClusterService(core: ClusterCore): ClusterService {
   async function memberList(request: api.MemberListRequest, context: CallContext): Promise<api.MemberListResponse> {
     core.admit(context);
     if (request.linearizable) {
-      const barrier = core.linearizable(endingOf(context));
+      const barrier = core.linearizable(signalOf(context));
       if (barrier !== undefined) await barrier;
     } else {
       // A committed change waits for one more fsync before it is applied. A stuck member returns

@@ -6,7 +6,7 @@
  * request and its response, and needs no log entry.
  */
 import * as api from "../../api/index.ts";
-import { type Ending, endingOf } from "../../base/async/abort-listeners.ts";
+import { type AnySignal, signalOf } from "../../base/async/abort-listeners.ts";
 import { equalBytes, type KeyString, keyStringOf } from "../../base/bytes/bytes.ts";
 import type { Clock } from "../../base/clock.ts";
 import type { CallContext } from "../calls/services.contract.ts";
@@ -21,7 +21,7 @@ const WAIT_SHARE = 0.5;
 export interface CompareAndSwapOptions {
   readonly clock: Clock;
   /** Resolves when a local read is linearizable. Undefined if it already is. */
-  linearizable(signal: Ending | undefined): Promise<void> | undefined;
+  linearizable(signal: AnySignal | undefined): Promise<void> | undefined;
   /** Executes the transaction through the Raft log. */
   replicate(request: api.TxnRequest, context: CallContext, reservation?: Reservation): Promise<api.TxnResponse>;
   /** Whether the comparisons hold in the local state. Undefined if that takes long. */
@@ -48,7 +48,7 @@ export class CompareAndSwap {
       const queue = this.#contention.at(name);
       if (queue !== undefined && !(holdsNow(request) === true && queue.tryTake())) {
         // From here on the local state has everything that was acknowledged before the call.
-        await linearizable(endingOf(context));
+        await linearizable(signalOf(context));
         return this.#waitInQueue(queue, request, context, reservation);
       }
       if (queue !== undefined) return this.#write(queue, request, context, reservation);
@@ -77,7 +77,7 @@ export class CompareAndSwap {
     const { clock, failure, replicate } = this.#options;
     const now = clock.monotonicMs();
     const leftMs = context.deadlineMs === undefined || context.deadlineMs === 0 ? Number.POSITIVE_INFINITY : context.deadlineMs - now;
-    const hasSlot = await queue.wait(Math.min(WAIT_MS, leftMs * WAIT_SHARE), endingOf(context));
+    const hasSlot = await queue.wait(Math.min(WAIT_MS, leftMs * WAIT_SHARE), signalOf(context));
     context.onWaited?.(clock.monotonicMs() - now);
     let response: api.TxnResponse | undefined;
     let isFailureSent = false;

@@ -3,7 +3,7 @@
 import type { ClusterReport, Vitals } from "../../api/diagnostics.contract.ts";
 import type * as api from "../../api/index.ts";
 import type { MemberChange, MemberRecord } from "../../api/member-change.ts";
-import type { Ending } from "../../base/async/abort-listeners.ts";
+import type { AnySignal } from "../../base/async/abort-listeners.ts";
 import type { BytePool } from "../../base/async/byte-pool.ts";
 import type { Clock } from "../../base/clock.ts";
 import type { EtcdError } from "../../base/errors.ts";
@@ -65,7 +65,7 @@ export interface ServiceCore {
   /** NO_MEMBER when none is known. */
   readonly leader: MemberId;
   /** Aborted with "leader-changed" when {@link leader} changes next. */
-  readonly tenure: Ending;
+  readonly tenure: AnySignal;
   /** True once the member has stopped or failed. */
   readonly isStopped: boolean;
   readonly isLeader: boolean;
@@ -87,7 +87,7 @@ export interface ServiceCore {
   /** Why this member is not ready, although it still serves: a slow disk, or a deleted file. */
   readonly diskProblem: string | undefined;
   /** Resolves when a local read is linearizable. Undefined if it already is. */
-  linearizable(signal: Ending | undefined): Promise<void> | undefined;
+  linearizable(signal: AnySignal | undefined): Promise<void> | undefined;
   /** Resolves when the local state may be read without ReadIndex. Undefined if it already may. */
   serializable(): Promise<void> | undefined;
   /**
@@ -116,7 +116,7 @@ export interface ServiceCore {
    * auth-old-revision if the new state has a different auth revision, because the caller was
    * authorized against the old one.
    */
-  reading<Result>(signal: Ending | undefined, read: (state: State) => Promise<Result>): Promise<Result>;
+  reading<Result>(signal: AnySignal | undefined, read: (state: State) => Promise<Result>): Promise<Result>;
   header(revision: Revision): api.ResponseHeader;
   /** The state of all members, for the health checks. Rejects if the caller is no user. */
   report(context: CallContext): Promise<ClusterReport>;

@@ -1,7 +1,7 @@
 /** Forwards requests that only the leader can serve. Any member accepts them. */
 import type { MessageType } from "../../api/index.ts";
 import { rpcError } from "../../api/rpc-errors.ts";
-import { endingOf } from "../../base/async/abort-listeners.ts";
+import { signalOf } from "../../base/async/abort-listeners.ts";
 import { pause } from "../../base/async/waiting.ts";
 import { EtcdError } from "../../base/errors.ts";
 import { type MemberId, NO_MEMBER } from "../../base/ids.ts";
@@ -70,7 +70,7 @@ export async function forwardToLeader<Request extends object, Response extends o
   deadline: PeerRequestOptions,
   flow: Flow | undefined,
 ): Promise<Response> {
-  const bound = new LeaderBound(endingOf(deadline), core.tenure, deadline.token);
+  const bound = new LeaderBound(signalOf(deadline), core.tenure, deadline.token);
   try {
     return call.response.decode(await core.requestPeer(leader, call.kind, call.request.encode(request), bound, flow));
   } finally {

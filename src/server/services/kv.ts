@@ -1,6 +1,6 @@
 import * as api from "../../api/index.ts";
 import { checkTxn, type Identity, requireRange } from "../../auth/index.ts";
-import { endingOf } from "../../base/async/abort-listeners.ts";
+import { signalOf } from "../../base/async/abort-listeners.ts";
 import { inSlices } from "../../base/async/steps.ts";
 import { checkDeleteRange, checkPut, checkRange, checkTxn as checkTxnFields, returnsMany } from "../../mvcc/index.ts";
 import type { CallContext, KvService } from "../calls/services.contract.ts";
@@ -55,7 +55,7 @@ export function createKvService(core: KvCore): KvService {
     try {
       core.admit(context, { learnerMay: request.serializable });
       checkRange(request);
-      const barrier = request.serializable ? core.serializable() : core.linearizable(endingOf(context));
+      const barrier = request.serializable ? core.serializable() : core.linearizable(signalOf(context));
       if (barrier !== undefined) await barrier;
       const expiring = overdue.beforeRead(request, request.serializable, context);
       if (expiring !== undefined) await expiring;
@@ -92,7 +92,7 @@ export function createKvService(core: KvCore): KvService {
     core.admit(context);
     checkRange(request);
     checkRangeStream(request);
-    const barrier = request.serializable ? core.serializable() : core.linearizable(endingOf(context));
+    const barrier = request.serializable ? core.serializable() : core.linearizable(signalOf(context));
     if (barrier !== undefined) await barrier;
     await overdue.beforeRead(request, request.serializable, context);
     yield* streamRange(core, responses, request, context, await readerOf(request, context));
@@ -193,7 +193,7 @@ export function createKvService(core: KvCore): KvService {
 
   async function readTxn(request: api.TxnRequest, context: CallContext): Promise<api.TxnResponse> {
     const serializable = isSerializable(request);
-    const barrier = serializable ? core.serializable() : core.linearizable(endingOf(context));
+    const barrier = serializable ? core.serializable() : core.linearizable(signalOf(context));
     if (barrier !== undefined) await barrier;
     const expiring = overdue.beforeRead(request, serializable, context);
     if (expiring !== undefined) await expiring;

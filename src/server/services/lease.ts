@@ -1,7 +1,7 @@
 import * as api from "../../api/index.ts";
 import { rpcError } from "../../api/rpc-errors.ts";
 import { checkLeaseRead, checkLeaseWrite, type Permissions, requireRange } from "../../auth/index.ts";
-import { type Ending, endingOf } from "../../base/async/abort-listeners.ts";
+import { type AnySignal, signalOf } from "../../base/async/abort-listeners.ts";
 import { inSlices, mapInSteps, STEP_ITEMS, type Steps } from "../../base/async/steps.ts";
 import { bytesOfKey, EMPTY_BYTES } from "../../base/bytes/bytes.ts";
 import { type LeaseId, NO_MEMBER } from "../../base/ids.ts";
@@ -96,7 +96,7 @@ export function createLeaseService(core: LeaseCore, random: Random): LeaseServic
     // Every wait of the lease keeper has a deadline of its own.
     const deadline = leader === core.memberId ? undefined : core.deadline(context);
     try {
-      if (deadline === undefined) return await core.leases.renew(request.id as LeaseId, endingOf(context));
+      if (deadline === undefined) return await core.leases.renew(request.id as LeaseId, signalOf(context));
       return (await forwardToLeader(core, leader, LEASE_RENEW, request, deadline, context.flow)).ttl;
     } catch (error) {
       if (mayRetryOnNextLeader(error) && deadline?.signal.aborted !== true) return undefined;
@@ -151,9 +151,9 @@ function* checkKeys(permissions: Permissions, keys: readonly Uint8Array[]): Step
 }
 
 /** The leader's end of a forwarded keep-alive. Unlike `handleAsLeader`, it needs no AbortSignal. */
-export async function keepAliveForPeer(core: LeaseCore, body: Uint8Array, ending: Ending | undefined): Promise<Uint8Array> {
+export async function keepAliveForPeer(core: LeaseCore, body: Uint8Array, signal: AnySignal | undefined): Promise<Uint8Array> {
   const id = api.LeaseKeepAliveRequest.decode(body).id as LeaseId;
-  return api.LeaseKeepAliveResponse.encode({ header: undefined, id, ttl: await core.leases.renew(id, ending) });
+  return api.LeaseKeepAliveResponse.encode({ header: undefined, id, ttl: await core.leases.renew(id, signal) });
 }
 
 const LEASE_RENEW: LeaderCall<api.LeaseKeepAliveRequest, api.LeaseKeepAliveResponse, LeaseCore> = {

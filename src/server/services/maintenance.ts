@@ -1,7 +1,7 @@
 import * as api from "../../api/index.ts";
 import { rpcError } from "../../api/rpc-errors.ts";
 import { SERVER_VERSION, storedVersion } from "../../api/versions.ts";
-import { endingOf } from "../../base/async/abort-listeners.ts";
+import { signalOf } from "../../base/async/abort-listeners.ts";
 import { copyBytes } from "../../base/bytes/bytes.ts";
 import type { MemberId, Revision } from "../../base/ids.ts";
 import { NO_MEMBER } from "../../base/ids.ts";
@@ -103,7 +103,7 @@ export function createMaintenanceService(core: MaintenanceCore, deps: Maintenanc
     core.admit(context, { learnerMay: true, fencedMay: true });
     await core.access.requireRoot(context);
     // A backup should have every acknowledged write, but it must be possible without a quorum too.
-    if (core.leader !== NO_MEMBER) await core.linearizable(endingOf(context))?.catch(() => undefined);
+    if (core.leader !== NO_MEMBER) await core.linearizable(signalOf(context))?.catch(() => undefined);
     await core.access.requireRoot(context);
     const version = storedVersion(core.state.clusterVersion) ?? "";
     const startMs = core.clock.monotonicMs();

@@ -7,7 +7,7 @@
  * member's clock only ever delays a request: the leader decides about the expiry.
  */
 import * as api from "../../api/index.ts";
-import { type Ending, endingOf } from "../../base/async/abort-listeners.ts";
+import { type AnySignal, signalOf } from "../../base/async/abort-listeners.ts";
 import { inSlices } from "../../base/async/steps.ts";
 import { pause } from "../../base/async/waiting.ts";
 import { keyStringOf } from "../../base/bytes/bytes.ts";
@@ -43,7 +43,7 @@ export class OverdueKeys {
   /** Undefined if there is nothing to wait for. */
   gone(request: KeyRequest, context: CallContext): Promise<void> | undefined {
     const limitMs = this.#limitMs();
-    return limitMs === undefined ? undefined : this.#waitUntilGone(request, limitMs, endingOf(context));
+    return limitMs === undefined ? undefined : this.#waitUntilGone(request, limitMs, signalOf(context));
   }
 
   /** Call it after ReadIndex. A serializable read needs no quorum, so it waits only for a known leader. */
@@ -65,7 +65,7 @@ export class OverdueKeys {
   }
 
   async #waitWhileLed(request: KeyRequest, limitMs: number, context: CallContext): Promise<void> {
-    const bound = new LeaderBound(endingOf(context), this.#core.tenure);
+    const bound = new LeaderBound(signalOf(context), this.#core.tenure);
     try {
       await this.#waitUntilGone(request, limitMs, bound);
     } catch (error) {
@@ -75,7 +75,7 @@ export class OverdueKeys {
     }
   }
 
-  async #waitUntilGone(request: KeyRequest, limitMs: number, ending: Ending | undefined): Promise<void> {
+  async #waitUntilGone(request: KeyRequest, limitMs: number, signal: AnySignal | undefined): Promise<void> {
     const core = this.#core;
     const running = new Set<LeaseId>();
     const find = async (): Promise<LeaseId[]> => {
@@ -84,7 +84,7 @@ export class OverdueKeys {
     };
     let overdue = await find();
     if (overdue.length === 0) return;
-    const deadline = new CallDeadline(core.clock, core.requestTimeoutMs, ending);
+    const deadline = new CallDeadline(core.clock, core.requestTimeoutMs, signal);
     try {
       for (const { signal } = deadline; overdue.length > 0; overdue = await find()) {
         // The leader revokes an expired lease before it responds.

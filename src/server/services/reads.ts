@@ -3,7 +3,7 @@
  * meanwhile.
  */
 import { abortError, isRpcError, rpcError } from "../../api/rpc-errors.ts";
-import type { Ending } from "../../base/async/abort-listeners.ts";
+import type { AnySignal } from "../../base/async/abort-listeners.ts";
 import type { Clock } from "../../base/clock.ts";
 import { EtcdError } from "../../base/errors.ts";
 import type { LogIndex } from "../../base/ids.ts";
@@ -38,7 +38,7 @@ export class Reads {
   }
 
   /** Resolves when a local read is linearizable. Undefined if it already is. */
-  linearizable(signal: Ending | undefined): Promise<void> | undefined {
+  linearizable(signal: AnySignal | undefined): Promise<void> | undefined {
     return this.leadsAlone ? undefined : this.#options.barrier.wait(signal);
   }
 
@@ -57,7 +57,7 @@ export class Reads {
   }
 
   /** See `ServiceCore.reading`. */
-  async reading<Result>(signal: Ending | undefined, read: (state: State) => Promise<Result>): Promise<Result> {
+  async reading<Result>(signal: AnySignal | undefined, read: (state: State) => Promise<Result>): Promise<Result> {
     const { clock, applyLoop, requestTimeoutMs } = this.#options;
     const end = clock.monotonicMs() + requestTimeoutMs;
     for (;;) {
@@ -83,7 +83,7 @@ export class Reads {
    * A token from before a restore names an index that the new log may never reach. Its client logs
    * in again only if the rejection arrives before its own timeout.
    */
-  async waitForToken(index: LogIndex, signal: Ending | undefined): Promise<void> {
+  async waitForToken(index: LogIndex, signal: AnySignal | undefined): Promise<void> {
     if (signal?.aborted === true) throw abortError(signal);
     if (this.#pendingTokens >= PENDING_TOKENS_MAX) throw rpcError("too-many-requests");
     this.#pendingTokens += 1;

@@ -17,7 +17,7 @@
 import * as api from "../../api/index.ts";
 import type { MemberRecord } from "../../api/member-change.ts";
 import { rpcError } from "../../api/rpc-errors.ts";
-import { endingOf } from "../../base/async/abort-listeners.ts";
+import { signalOf } from "../../base/async/abort-listeners.ts";
 import { EMPTY_BYTES } from "../../base/bytes/bytes.ts";
 import { EtcdError } from "../../base/errors.ts";
 import type { MemberId } from "../../base/ids.ts";
@@ -103,7 +103,7 @@ async function probe(core: ReconfigurationCore, id: MemberId, context: CallConte
   if (id === core.memberId) return isHungDisk(core.diskProblem) ? "hung" : "healthy";
   const since = core.activeSince(id);
   if (since === undefined) return "unavailable";
-  const deadline = new CallDeadline(core.clock, PROBE_MS, endingOf(context));
+  const deadline = new CallDeadline(core.clock, PROBE_MS, signalOf(context));
   try {
     const { errors } = api.StatusResponse.decode(await core.requestPeer(id, "status", EMPTY_BYTES, deadline));
     if (errors.some(isHungDisk)) return "hung";

@@ -10,7 +10,7 @@
  */
 import type * as api from "../../api/index.ts";
 import { abortError, rpcError } from "../../api/rpc-errors.ts";
-import { endingOf } from "../../base/async/abort-listeners.ts";
+import { signalOf } from "../../base/async/abort-listeners.ts";
 import { type Hold, SMALL_BYTES, type WorkKind } from "../../base/async/byte-pool.ts";
 import { inSlices, inSteps } from "../../base/async/steps.ts";
 import type { KeyString } from "../../base/bytes/bytes.ts";
@@ -141,7 +141,7 @@ export class ScheduledResponses {
     const core = this.#core;
     const { scheduler } = core;
     const hadAuth = core.access.enabled;
-    const signal = endingOf(context);
+    const signal = signalOf(context);
     const nextSlice = (): Promise<void> => scheduler.nextSlice(context);
     const run = (granted?: Hold): Promise<Result | Need> =>
       core.reading(signal, ({ store }) => {
@@ -179,7 +179,7 @@ export class ScheduledResponses {
   async #take({ kind, bytes }: Need, context: CallContext): Promise<Hold> {
     const { pool, clock } = this.#core;
     const startMs = clock.monotonicMs();
-    const hold = await pool.take(kind, bytes, endingOf(context), abortError, context.flow);
+    const hold = await pool.take(kind, bytes, signalOf(context), abortError, context.flow);
     context.onWaited?.(clock.monotonicMs() - startMs);
     return hold;
   }

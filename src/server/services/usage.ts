@@ -1,7 +1,7 @@
 /** The call `Usage`: the space that a prefix takes, within the keys that the caller may read. */
 import * as api from "../../api/index.ts";
 import { abortError } from "../../api/rpc-errors.ts";
-import { endingOf } from "../../base/async/abort-listeners.ts";
+import { signalOf } from "../../base/async/abort-listeners.ts";
 import { pause } from "../../base/async/waiting.ts";
 import { bytesOfKey, type KeyString, keyStringOf } from "../../base/bytes/bytes.ts";
 import { endOfPrefix } from "../../base/bytes/range-end.ts";
@@ -19,7 +19,7 @@ const SETTLING = { pollMs: 10, mostMs: 3000 } as const;
 export async function measureUsage(core: UsageCore, request: api.UsageRequest, context: CallContext): Promise<api.UsageResponse> {
   const { access } = core;
   core.admit(context, { learnerMay: request.serializable });
-  await (request.serializable ? core.serializable() : core.linearizable(endingOf(context)));
+  await (request.serializable ? core.serializable() : core.linearizable(signalOf(context)));
   const caller = await access.identify(context);
   const permissions = access.userPermissions(caller);
   const mayReadAll = (prefix: KeyString): boolean => permissions.readDenial(prefix, endOfPrefix(prefix)) === undefined;
@@ -31,7 +31,7 @@ export async function measureUsage(core: UsageCore, request: api.UsageRequest, c
     ranges: request.limitsOnly ? [] : readable,
     limit: request.limit > 0 ? Math.min(request.limit, LIMIT.most) : LIMIT.usual,
   };
-  const { revision, report } = await core.reading(endingOf(context), async ({ store }) => ({
+  const { revision, report } = await core.reading(signalOf(context), async ({ store }) => ({
     revision: store.revision,
     report: await store.usage(query, core.scheduler.slicer(context)),
   }));

@@ -104,7 +104,7 @@ export class StateReceiver {
     try {
       await this.#dropPartial();
       const { store, sizeBytes } = await take();
-      return this.#handedOver(store, sizeBytes);
+      return this.#receivedState(store, sizeBytes);
     } catch (error) {
       this.#busy = false;
       throw error;
@@ -167,14 +167,14 @@ export class StateReceiver {
       this.#check(header, expected);
       await store.flush();
       this.#partial = undefined;
-      return this.#handedOver(store, reader.position);
+      return this.#receivedState(store, reader.position);
     } catch (error) {
       await this.#dropPartial();
       throw error;
     }
   }
 
-  #handedOver(store: IncomingStore, sizeBytes: number): ReceivedState {
+  #receivedState(store: IncomingStore, sizeBytes: number): ReceivedState {
     // Only the first call clears `#busy`. By the second, a newer snapshot may be in progress.
     let isOver = false;
     const isFirst = (): boolean => {

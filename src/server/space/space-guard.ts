@@ -14,7 +14,7 @@
 
 import type { CompactionDelay } from "../../api/diagnostics.contract.ts";
 import { abortError, rpcError } from "../../api/rpc-errors.ts";
-import { addAbortListener, endingOf } from "../../base/async/abort-listeners.ts";
+import { addAbortListener, signalOf } from "../../base/async/abort-listeners.ts";
 import type { EtcdError } from "../../base/errors.ts";
 import type { MemoryReading } from "../../base/memory-gauge.ts";
 import type { MvccStore } from "../../mvcc/index.ts";
@@ -199,7 +199,7 @@ export class SpaceGuard {
   #wait(costBytes: number, context: CallContext): Promise<void> {
     const { deps, requestTimeoutMs } = this.#member;
     return new Promise((resolve, reject) => {
-      const deadline = new CallDeadline(deps.clock, requestTimeoutMs, endingOf(context));
+      const deadline = new CallDeadline(deps.clock, requestTimeoutMs, signalOf(context));
       const write: WaitingWrite = {
         costBytes,
         settle: (error) => {

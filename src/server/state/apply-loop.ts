@@ -4,7 +4,7 @@
  */
 
 import { abortError, rpcError } from "../../api/rpc-errors.ts";
-import { addAbortListener, type Ending, removeAbortListener } from "../../base/async/abort-listeners.ts";
+import { type AnySignal, addAbortListener, removeAbortListener } from "../../base/async/abort-listeners.ts";
 import type { Clock, Timer } from "../../base/clock.ts";
 import type { EtcdError } from "../../base/errors.ts";
 import type { LogIndex } from "../../base/ids.ts";
@@ -73,7 +73,7 @@ export class ApplyLoop {
    * Resolves when the applied index has reached `index`; rejects with timeout-waiting-applied after
    * `timeoutMs`.
    */
-  waitFor(index: LogIndex, timeoutMs: number, signal: Ending | undefined): Promise<void> {
+  waitFor(index: LogIndex, timeoutMs: number, signal: AnySignal | undefined): Promise<void> {
     if (this.#options.state().appliedIndex >= index) return Promise.resolve();
     return new Promise((resolve, reject) => {
       const end = (error?: EtcdError): void => {
@@ -83,7 +83,7 @@ export class ApplyLoop {
         if (error === undefined) resolve();
         else reject(error);
       };
-      const onAbort = (): void => end(abortError(signal as Ending));
+      const onAbort = (): void => end(abortError(signal as AnySignal));
       const timer: Timer = this.#options.clock.timer(timeoutMs, () => end(rpcError("timeout-waiting-applied")));
       const waiter = { index, resolve: () => end(), reject: (error: EtcdError) => end(error) };
       addAbortListener(signal, onAbort);

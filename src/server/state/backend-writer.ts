@@ -237,7 +237,7 @@ export class BackendWriter {
   #written: BackendPosition;
   #contents: WrittenContents;
   /** The index of the last batch passed to the backend, which may still be in flight. */
-  #handedOver: { readonly index: LogIndex };
+  #submitted: { readonly index: LogIndex };
   #inFlight: BackendBatch | undefined;
   /** The checkpoint that the next link will record, and the one in the last written link. */
   #checkpointSequence: number;
@@ -255,7 +255,7 @@ export class BackendWriter {
     this.#target = options.position;
     this.#written = options.position;
     this.#contents = this.#contentsNow;
-    this.#handedOver = options.position;
+    this.#submitted = options.position;
     this.#checkpointSequence = options.checkpointSequence;
     this.#writtenCheckpointSequence = options.checkpointSequence;
   }
@@ -322,7 +322,7 @@ export class BackendWriter {
   }
 
   get #isOpenEmpty(): boolean {
-    return this.#open.operations.length === 0 && this.#target.index === (this.#sealed.at(-1) ?? this.#handedOver).index;
+    return this.#open.operations.length === 0 && this.#target.index === (this.#sealed.at(-1) ?? this.#submitted).index;
   }
 
   #sealOpen(): void {
@@ -515,7 +515,7 @@ export class BackendWriter {
       this.#sealOpen();
     }
     const { batch, index, term, contents, rowsDigest } = this.#sealed.shift() as Sealed;
-    this.#handedOver = { index };
+    this.#submitted = { index };
     const checkpointSequence = this.#checkpointSequence;
     const { smallRows } = this.#options;
     smallRows.apply(batch);

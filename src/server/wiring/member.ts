@@ -4,7 +4,7 @@
  */
 
 import type { PasswordHasher, TokenProvider } from "../../auth/index.ts";
-import type { Ending } from "../../base/async/abort-listeners.ts";
+import type { AnySignal } from "../../base/async/abort-listeners.ts";
 import type { AutoCompactor } from "../background/auto-compactor.ts";
 import type { ClusterVersionDecider } from "../background/cluster-version.ts";
 import type { CompactionRunner } from "../background/compactor.ts";
@@ -45,7 +45,7 @@ export interface Requests {
   readonly reads: Reads;
   readonly writes: Writes;
   readonly passwords: PasswordHasher;
-  readonly tokens: TokenProvider<Ending>;
+  readonly tokens: TokenProvider<AnySignal>;
   readonly core: ServiceCore;
   readonly services: ServerServices;
 }

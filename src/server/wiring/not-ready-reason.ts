@@ -44,15 +44,15 @@ export function notReadyReason(facts: ReadinessFacts): string {
   const majority = Math.floor(voters.length / 2) + 1;
   if (connected < majority)
     return `there is no quorum: ${connected} of ${voters.length} members are connected, ${majority} are needed${missing}`;
-  const advice = missingCommit && witnessAdvice(missingCommit.by, voters, isConnected({ id: missingCommit.by }));
+  const advice = missingCommit && reporterAdvice(missingCommit.by, voters, isConnected({ id: missingCommit.by }));
   if (missingCommit !== undefined && advice !== undefined)
     return `member ${hexId(missingCommit.by)} has committed entry ${missingCommit.index}, which this member lacks${missing}. ${advice}`;
   return `there is no leader yet${missing}`;
 }
 
-/** A witness that is a connected voter needs no operator, because it wins the next election. */
-function witnessAdvice(witness: MemberId, voters: readonly { id: MemberId }[], isConnected: boolean): string | undefined {
-  if (!voters.some(({ id }) => id === witness))
+/** A reporter that is a connected voter needs no operator, because it wins the next election. */
+function reporterAdvice(reporter: MemberId, voters: readonly { id: MemberId }[], isConnected: boolean): string | undefined {
+  if (!voters.some(({ id }) => id === reporter))
     return "It is no voter. If no voter has that entry, back up that member, stop it and restart the voters, which then lose the entry";
   if (isConnected) return undefined;
   return "Start it. If its data is lost for good and no leader is elected, restart the others, which then lose that entry";

@@ -3,7 +3,7 @@
 import * as api from "../../api/index.ts";
 import { memberJson } from "../../api/member-change.ts";
 import { rpcError } from "../../api/rpc-errors.ts";
-import { endingOf } from "../../base/async/abort-listeners.ts";
+import { signalOf } from "../../base/async/abort-listeners.ts";
 import { utf8Bytes } from "../../base/bytes/bytes.ts";
 import { type ClusterId, hexId, type LogIndex, type MemberId, NO_MEMBER } from "../../base/ids.ts";
 import type { PeerHandlers, PeerRequestKind, PeerRequestOptions } from "../../net/peer/index.ts";
@@ -63,7 +63,7 @@ export function createPeerHandlers(options: PeerHandlerOptions): PeerHandlers {
     if (!guard.admitsPeer(from, stamp)) throw new OtherHistoryError();
     const core = options.core();
     core.admit({}, { learnerMay: true, fencedMay: true });
-    return kind === "lease-renew" ? keepAliveForPeer(core, body, endingOf(request)) : handle(core, from, kind, body, request);
+    return kind === "lease-renew" ? keepAliveForPeer(core, body, signalOf(request)) : handle(core, from, kind, body, request);
   }
 
   async function handle(

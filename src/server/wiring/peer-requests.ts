@@ -1,5 +1,5 @@
 /** Sends the services' requests to other members. */
-import { endingOf } from "../../base/async/abort-listeners.ts";
+import { signalOf } from "../../base/async/abort-listeners.ts";
 import { Gate } from "../../base/scheduler/gate.ts";
 import type { PeerRequestKind } from "../../net/peer/index.ts";
 import type { MemberBase } from "../member/parts.ts";
@@ -20,7 +20,7 @@ export function peerRequests({ transport, scheduler }: Pick<MemberBase, "transpo
   };
   return async (to, kind, body, options, flow = scheduler.ownFlow) => {
     const gate = gates[kind];
-    if (gate?.tryEnter(flow) === false) await gate.enter(flow, endingOf(options));
+    if (gate?.tryEnter(flow) === false) await gate.enter(flow, signalOf(options));
     try {
       return await transport.request(
         to,

@@ -2,7 +2,7 @@
 
 import * as api from "../../api/index.ts";
 import { rpcError } from "../../api/rpc-errors.ts";
-import { type Ending, endingOf } from "../../base/async/abort-listeners.ts";
+import { type AnySignal, signalOf } from "../../base/async/abort-listeners.ts";
 import { EtcdError, GrpcCode } from "../../base/errors.ts";
 import { isReadFault } from "../../storage/backend/index.ts";
 import { CallDeadline } from "../calls/call-deadline.ts";
@@ -109,7 +109,7 @@ export function createCore(
     requestPeer: peerRequests(member),
     activeSince: (id) => (id === member.memberId ? 0 : transport.activeSince(id)),
     transferLeader: (to, { signal }) => leadership.transfer(to, { signal }),
-    deadline: (context) => new CallDeadline(member.deps.clock, member.requestTimeoutMs, endingOf(context), context.token),
+    deadline: (context) => new CallDeadline(member.deps.clock, member.requestTimeoutMs, signalOf(context), context.token),
     caughtUp: (signal) => reads.caughtUp(signal),
     reading: (signal, read) => readState(assembled(), signal, read),
     header: (revision) => ({ clusterId: member.clusterId, memberId: member.memberId, revision, raftTerm: driver.term }),
@@ -134,7 +134,7 @@ export function createCore(
 }
 
 /** A read that finds damage, or that the disk fails, stops the member. Its client may retry. */
-export function readState<Result>(member: Member, signal: Ending | undefined, read: (state: State) => Promise<Result>): Promise<Result> {
+export function readState<Result>(member: Member, signal: AnySignal | undefined, read: (state: State) => Promise<Result>): Promise<Result> {
   return member.requests.reads.reading(signal, read).catch((error: unknown) => {
     if (damageIn(error) === undefined && !isReadFault(error)) throw error;
     member.shutdown.onError(error);

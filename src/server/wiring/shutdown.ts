@@ -39,7 +39,7 @@ export class Shutdown {
     consensus.barrier.rejectReaders(rpcError("server-stopped"));
     if (!consensus.driver.isLeader || consensus.leadership.successors().length === 0) return;
     await backup?.flush(true);
-    if (this.#stopped === undefined) await this.#handOver();
+    if (this.#stopped === undefined) await this.#transferLeadership();
   }
 
   /** `transfer`: a leader first transfers its leadership. Idempotent. */
@@ -82,10 +82,10 @@ export class Shutdown {
     this.#settleFailed(error);
   }
 
-  async #handOver(): Promise<void> {
+  async #transferLeadership(): Promise<void> {
     const { watchdog, leadership } = this.#member().consensus;
     const to = await watchdog.chooseSuccessor();
-    if (to !== undefined) await leadership.handOver(to);
+    if (to !== undefined) await leadership.tryTransfer(to);
   }
 
   #stopForRepair(damage: EtcdError): void {
@@ -108,7 +108,7 @@ export class Shutdown {
     const member = this.#member();
     const isGraceful = this.#stopped === undefined;
     if (isGraceful && member.backup !== undefined) await member.backup.flush(true);
-    if (transfer && this.#stopped === undefined) await this.#handOver();
+    if (transfer && this.#stopped === undefined) await this.#transferLeadership();
     this.#stop(rpcError("server-stopped"));
     member.consensus.driver.stop();
     if (isGraceful && member.manager?.onStopped !== undefined) await member.manager.onStopped();

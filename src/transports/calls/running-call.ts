@@ -4,7 +4,7 @@
  */
 
 import { isLongRead, rpcError } from "../../api/index.ts";
-import type { LightEnding } from "../../base/async/abort-listeners.ts";
+import type { LightSignal } from "../../base/async/abort-listeners.ts";
 import type { Carried } from "../../base/async/byte-pool.ts";
 import { latin1Bytes, utf8TextStrict } from "../../base/bytes/bytes.ts";
 import { type EtcdError, GrpcCode } from "../../base/errors.ts";
@@ -38,7 +38,7 @@ export interface Caller {
  * The call context that the services see. A transport with one object per call extends this class.
  * Others hold an instance.
  */
-export abstract class RunningCall<Parts extends CallParts = CallParts> implements CallContext, LightEnding, Timed {
+export abstract class RunningCall<Parts extends CallParts = CallParts> implements CallContext, LightSignal, Timed {
   readonly token: string | undefined;
   readonly commonName: string | undefined;
   readonly requireLeader: boolean;
@@ -123,7 +123,7 @@ export abstract class RunningCall<Parts extends CallParts = CallParts> implement
   }
 
   /** A cheap alternative to `signal`. Returns the call itself, so nothing is allocated. */
-  get ending(): LightEnding {
+  get lightSignal(): LightSignal {
     return this;
   }
 

@@ -44,7 +44,7 @@ export const EXCLUSIONS = {
       "Flags that name only the member itself found a second cluster during a partition. Update `--initial-cluster` when a cluster grows.",
   },
   "undetected-rollback": {
-    excludes: "Two leaders, diverging logs and stale reads after a rollback whose witnesses did not respond in time (excuses.ts, H4).",
+    excludes: "Two leaders, diverging logs and stale reads after a rollback whose peers did not respond in time (excuses.ts, H4).",
     limit: "A rolled-back member can lose writes unless a peer that knows their commit responds within an election timeout of its start.",
   },
   "rollback-to-replaced-identity": {

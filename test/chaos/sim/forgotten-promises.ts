@@ -4,7 +4,7 @@
  * Raft is safe only if members remember their term, their vote and the entries they acknowledged.
  * A rolled-back disk is intact, so the member learns of the loss only from a leader that still
  * knows what it acknowledged. Until then it can do what it would have rejected before, unless a
- * witness reports a later commit (witnesses.ts). This class recognizes exactly those acts.
+ * peer reports a later commit (reported-commits.ts). This class recognizes exactly those acts.
  * excuses.ts lists the violations that they explain.
  */
 import type { Message } from "../../../src/raft/index.ts";

@@ -180,7 +180,7 @@ const HUNTS: readonly Hunt[] = [
   { name: "restore-not-noticed", plan: { ...three, etcd: 0, faults: ["restore"] } },
   { name: "started-only-with-client-urls", plan: { ...three, etcd: 0, faults: ["wipe"], noClientUrls: true } },
   { name: "rollback-not-noticed", plan: { ...three, etcd: 0, faults: ["roll-back"] } },
-  { name: "witnesses-ignored", plan: { ...tried, etcd: 0, trial: "voter-rolled-back" } },
+  { name: "reported-commits-ignored", plan: { ...tried, etcd: 0, trial: "voter-rolled-back" } },
   { name: "survey-skipped", plan: { ...tried, etcd: 0, trial: "voter-rolled-back" } },
   { name: "outdated-mark-restores-rules", plan: migrating },
   { name: "end-of-rules-not-stored", plan: migrating },

@@ -3,7 +3,7 @@
  * meanwhile:
  *
  * - H1: a member never accepts log entries from a member of another history.
- * - H4: a rolled-back member does not vote against its witnesses (witnesses.ts).
+ * - H4: a rolled-back member does not vote against a reported commit (reported-commits.ts).
  * - O1: an operator's mistake never ends in a violated invariant.
  * - O2: once the cluster is healthy, the member catches up or stops. It does not run on unusable.
  * - O4: a member whose data is intact never enters quarantine.
@@ -18,9 +18,9 @@ import type { Excuse } from "./exclusions.ts";
 import { isExplainedByRollback, isMissingLeader, isStopOfMinority } from "./excuses.ts";
 import { ForgottenPromises } from "./forgotten-promises.ts";
 import type { Life, Machine } from "./machine.ts";
+import { ReportedCommits } from "./reported-commits.ts";
 import type { Violation } from "./violation.ts";
 import { VoteMoves } from "./vote-moves.ts";
-import { Witnesses } from "./witnesses.ts";
 import type { World } from "./world.ts";
 
 interface Loss {
@@ -45,7 +45,7 @@ export class Recovery {
   readonly #voteMoves: VoteMoves;
   readonly #losses = new Map<Machine, Loss>();
   readonly #histories = new Map<Machine, number>();
-  readonly #witnesses = new WeakMap<Life, Witnesses>();
+  readonly #reports = new WeakMap<Life, ReportedCommits>();
   #lastHistory = ORIGINAL;
   #grantsExcuses = true;
 
@@ -83,7 +83,7 @@ export class Recovery {
     this.#histories.delete(machine);
   }
 
-  /** From now on the witnesses of a rollback respond in time. */
+  /** From now on the peers of a rolled-back member respond in time. */
   withdrawExcuses(): void {
     this.#grantsExcuses = false;
   }
@@ -119,7 +119,7 @@ export class Recovery {
       return;
     }
     const hasWaited = (this.#world.now - life.startedAt) * CLOCK_DRIFT >= this.#world.plan.settings.electionMs;
-    const breach = this.#witnessesOf(machine)?.breach(server.raftStatus(), server.state.confState.voters, hasWaited);
+    const breach = this.#reportsOf(machine)?.breach(server.raftStatus(), server.state.confState.voters, hasWaited);
     if (breach !== undefined) this.#world.violate("H4", `${machine.name} ${breach}`);
     if (server.isLeader && this.#historyOf(machine) === NONE) this.#beginHistory(machine);
     if (life.wasQuarantined && !machine.damagedAgain && !machine.isOutsider) {
@@ -130,15 +130,15 @@ export class Recovery {
   }
 
   received(message: Message, from: Machine, to: Machine): void {
-    if (this.#historyOf(from) === ORIGINAL && to.server !== undefined) this.#witnessesOf(to)?.received(message);
+    if (this.#historyOf(from) === ORIGINAL && to.server !== undefined) this.#reportsOf(to)?.received(message);
   }
 
   /** Undefined unless the member was rolled back. etcd's messages carry no commit index. */
-  #witnessesOf(machine: Machine): Witnesses | undefined {
+  #reportsOf(machine: Machine): ReportedCommits | undefined {
     const { life } = machine;
     if (life === undefined || this.#losses.get(machine)?.promises === undefined || this.#world.plan.etcd !== undefined) return undefined;
-    if (!this.#witnesses.has(life)) this.#witnesses.set(life, new Witnesses());
-    return this.#witnesses.get(life);
+    if (!this.#reports.has(life)) this.#reports.set(life, new ReportedCommits());
+    return this.#reports.get(life);
   }
 
   sent(message: Message, from: Machine, to: Machine): void {

@@ -1,6 +1,6 @@
 /** A process to run the command in, without a process. */
 
-import { type Ending, type EndingSignal, type Failure, type ProcessIo, type RunningServer, runCli } from "../../../src/cli/run.ts";
+import { type Exit, type Failure, type ProcessIo, type RunningServer, runCli, type StopSignal } from "../../../src/cli/run.ts";
 import type { EtcdConfig } from "../../../src/config/index.ts";
 import { ManualClock } from "../../support/manual-clock.ts";
 
@@ -39,7 +39,7 @@ export class StubServer implements RunningServer {
 }
 
 export interface Stage {
-  readonly ending: Promise<Ending>;
+  readonly ending: Promise<Exit>;
   readonly clock: ManualClock;
   readonly server: StubServer;
   /** What startEtcd was called with. */
@@ -49,10 +49,10 @@ export interface Stage {
   /** The log lines on stderr, parsed. */
   readonly log: () => Record<string, unknown>[];
   readonly files: Map<string, string>;
-  readonly ended: readonly Ending[];
+  readonly ended: readonly Exit[];
   /** What systemd was told, behind the socket's name. */
   readonly told: readonly string[];
-  signal(signal: EndingSignal): void;
+  signal(signal: StopSignal): void;
   /** Until the run waits for a signal. */
   readonly listening: Promise<void>;
 }
@@ -65,7 +65,7 @@ export interface StageOptions {
   readonly whileStarting?: (onStatus: (status: string) => void, clock: Stage["clock"]) => void;
   readonly startFails?: unknown;
   /** What runs instead of the server's command. */
-  readonly run?: (words: readonly string[], io: ProcessIo) => Promise<Ending>;
+  readonly run?: (words: readonly string[], io: ProcessIo) => Promise<Exit>;
 }
 
 export function perform(words: readonly string[], options: StageOptions = {}): Stage {
@@ -73,11 +73,11 @@ export function perform(words: readonly string[], options: StageOptions = {}): S
   const server = new StubServer();
   const started: EtcdConfig[] = [];
   const files = new Map(Object.entries(options.files ?? {}));
-  const ended: Ending[] = [];
+  const ended: Exit[] = [];
   const told: string[] = [];
   let stdout = "";
   let stderr = "";
-  let handler: ((signal: EndingSignal) => void) | undefined;
+  let handler: ((signal: StopSignal) => void) | undefined;
   const listening = deferred<void>();
   const io: ProcessIo = {
     environment: options.environment ?? {},

@@ -4,7 +4,7 @@ import { ModelDisk } from "../../../../test/support/model-disk.ts";
 import { utf8Bytes, utf8Text } from "../../../base/bytes/bytes.ts";
 import type { Disk } from "../../../base/disk.ts";
 import { makeDurableDirectories } from "../../../base/durable-directory.ts";
-import { commit, complete, finish, isCommitted, logOf, removeAttempt, storeOf } from "./exchange.ts";
+import { commit, finish, finishPreparation, isCommitted, logOf, removeAttempt, storeOf } from "./exchange.ts";
 import { takeoverPaths } from "./paths.ts";
 
 async function writeDurably(disk: Disk, directory: string, name: string, text: string): Promise<void> {
@@ -22,7 +22,7 @@ test.each(["/data/member/wal", "/wal"])("a kill and then a power loss leave one 
   await writeDurably(prepared, wal, "0.wal", "etcd log");
   await writeDurably(prepared, storeOf(paths), "catalog", "holdfast store");
   await writeDurably(prepared, logOf(paths), "0.wal", "HFW1 log");
-  await complete(prepared, paths);
+  await finishPreparation(prepared, paths);
 
   const exchange = (disk: Disk) => commit(disk, paths).then(() => finish(disk, paths));
   const resume = async (disk: Disk) => ((await isCommitted(disk, paths)) ? finish(disk, paths) : removeAttempt(disk, paths));

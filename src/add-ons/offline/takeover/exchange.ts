@@ -49,7 +49,7 @@ export async function removeAttempt(disk: Disk, paths: TakeoverPaths): Promise<v
 }
 
 /** Hard-links etcd's files, which finishes the preparation. Durable when it resolves. */
-export async function complete(disk: Disk, paths: TakeoverPaths): Promise<void> {
+export async function finishPreparation(disk: Disk, paths: TakeoverPaths): Promise<void> {
   const { member, snap, wal, work, workPart, logWork, logWorkPart } = paths;
   const kept = keptAs(paths, 1 + (await lastKept(disk, paths)));
   const name = kept.dataDirectory.slice(member.length + 1);

@@ -18,7 +18,7 @@ import { findEtcdFiles, lastSegmentIn } from "../../../storage/etcd-compat/files
 import { Wal } from "../../../storage/wal/index.ts";
 import { hasEmptyDatabase } from "./empty-database.ts";
 import { type EtcdMember, rejectIncomplete } from "./etcd-member.ts";
-import { commit, complete, finish, isCommitted, type KeptFiles, logOf, removeAttempt, storeOf } from "./exchange.ts";
+import { commit, finish, finishPreparation, isCommitted, type KeptFiles, logOf, removeAttempt, storeOf } from "./exchange.ts";
 import { type TakeoverPaths, takeoverPaths } from "./paths.ts";
 import { type OnProgress, type ProgressOptions, reportProgress } from "./progress.ts";
 import { TakeoverRefusedError } from "./rejection.ts";
@@ -159,7 +159,7 @@ async function prepare(
   });
   signal.throwIfAborted();
   await writeLog(options, paths, member);
-  await complete(disk, paths);
+  await finishPreparation(disk, paths);
 }
 
 async function writeLog(

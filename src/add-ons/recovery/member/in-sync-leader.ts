@@ -96,7 +96,7 @@ export class InSyncLeader {
     const synced = syncedIndex(state.inSync, replicas);
     const sample = this.#samples.find(({ index }) => index <= synced);
     if (sample !== undefined) permit.synced.advance(sample.since, 0);
-    if (this.#context.local.witness.promise()) this.onPromise(memberId, confirmed);
+    if (this.#context.local.observer.promise()) this.onPromise(memberId, confirmed);
     const awaited = state.inSync?.awaited ?? [];
     for (const id of this.#promises.keys()) if (!awaited.includes(id)) this.#promises.delete(id);
     const [oldest = confirmed] = [confirmed, ...this.#promises.values()].sort((a, b) => b.elapsedMs - a.elapsedMs);

@@ -1,4 +1,4 @@
-import { addAbortListener, endingOf } from "../../../base/async/abort-listeners.ts";
+import { addAbortListener, signalOf } from "../../../base/async/abort-listeners.ts";
 import { hexId } from "../../../base/ids.ts";
 import { CallDeadline } from "../../../server/calls/call-deadline.ts";
 import type { CallContext } from "../../../server/calls/services.contract.ts";
@@ -58,7 +58,7 @@ export class Permit {
     const { deps, requestTimeoutMs, shutdown } = this.#member;
     if (shutdown.stopped !== undefined) return Promise.reject(shutdown.stopped);
     if (this.#waiters.size >= WAITERS_MAX) return Promise.resolve(false);
-    const deadline = new CallDeadline(deps.clock, requestTimeoutMs, endingOf(context));
+    const deadline = new CallDeadline(deps.clock, requestTimeoutMs, signalOf(context));
     return new Promise((resolve) => {
       const finish = (mayWrite: boolean): void => {
         deadline.done();

@@ -92,7 +92,7 @@ export class Recoverer {
     if (view === undefined || problem !== undefined) return { outcome: "wait", reason: problem ?? `checking the backup at ${url}` };
     const { record, staleMs } = view;
     if (record === undefined) return { outcome: "no-record" };
-    await local.witness.onRead(view, policy.volumeTimeoutMs);
+    await local.observer.onRead(view, policy.volumeTimeoutMs);
     const current = currentGeneration(record.generation, survey);
     const unknown = seenClusters.find((id) => id !== SOME_CLUSTER && rankIn(current, digestOf(id)) < 0);
     const reason =

@@ -127,7 +127,7 @@ export class RecoveringMember implements MemberRecovery {
   onProbe(from: MemberId, body: Uint8Array): LeaseReport | undefined {
     const { heartbeat } = this.#fence;
     this.#stoppedPeers.onProbe(from, body);
-    return heartbeat && { ...heartbeat.report, promises: !this.isSuperseded && this.#context.local.witness.promise() };
+    return heartbeat && { ...heartbeat.report, promises: !this.isSuperseded && this.#context.local.observer.promise() };
   }
 
   onMemberStarted(id: MemberId): void {
@@ -188,7 +188,7 @@ export class RecoveringMember implements MemberRecovery {
     const { isLeader, term } = this.#member.consensus.driver;
     if (isLeader) this.#ledTerm = term;
     const { heartbeat } = this.#fence;
-    if (heartbeat !== undefined) this.#context.local.witness.follow(this.#view.hasLeader, heartbeat.lease.isValid);
+    if (heartbeat !== undefined) this.#context.local.observer.follow(this.#view.hasLeader, heartbeat.lease.isValid);
   }
 
   #tick(): void {

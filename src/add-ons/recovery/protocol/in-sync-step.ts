@@ -8,7 +8,7 @@
  *    still take effect. A replica is listed only when it has the entry that made it awaited.
  * 2. The acknowledged writes that a listed replica lacks span at most 3 s. A failover takes the
  *    newest state, so it loses no more if a listed replica responds.
- * 3. A failover without a listed witness waits for the volumes or for replacements.
+ * 3. Unless a listed replica saw the quorum loss, a failover waits for volumes or replacements.
  * 4. A failover never overlaps a cluster that serves on promises. A restore by empty replicas, also
  *    beside unlisted survivors, and an operator's command have only the guarantee of `auto`.
  * 5. No member holds a lease on a released record.

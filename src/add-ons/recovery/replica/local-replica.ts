@@ -12,7 +12,7 @@ import { type Generation, isSameCluster, latestOf, mergeGenerations, replaces } 
 import type { ReplicaData, ReplicaStatus } from "../protocol/status.ts";
 import { noteKeptData } from "./kept-writes.ts";
 import { notesOf, writeNotes } from "./notes.ts";
-import type { Witness } from "./witness.ts";
+import type { QuorumObserver } from "./quorum-observer.ts";
 
 /** For a hexadecimal cluster ID. */
 export function digestOf(clusterId: string): string {
@@ -27,7 +27,7 @@ export class LocalReplica {
   canRestore = false;
   isRestoring = false;
   lacksSpace = false;
-  readonly witness: Witness;
+  readonly observer: QuorumObserver;
   /** Undefined until the replica runs as a member. */
   member: ServingMember | undefined;
   #view: MemberView | undefined;
@@ -35,8 +35,8 @@ export class LocalReplica {
   #lineage: Omit<Generation, "cluster"> = { number: 1, replaces: [] };
   #hasReadRow = false;
 
-  constructor(site: ReplicaSite, witness: Witness) {
-    this.witness = witness;
+  constructor(site: ReplicaSite, observer: QuorumObserver) {
+    this.observer = observer;
     this.#site = site;
   }
 
@@ -119,7 +119,7 @@ export class LocalReplica {
       closedEarly: notesOf(this.#site.file).closedEarly === true,
       hasEarlierRelease: state.membership.formatLevel === 0,
       member: quarantine.healer === undefined ? hexId(memberId) : undefined,
-      sawQuorumLoss: this.witness.sawQuorumLoss,
+      sawQuorumLoss: this.observer.sawQuorumLoss,
       withdrawnFor: notesOf(this.#site.file).withdrawnFor,
       lacksSpace: this.lacksSpace && state.appliedIndex >= driver.commit,
     };

@@ -7,7 +7,7 @@ import { JobLostError } from "../errors.ts";
 import { untilAnswered } from "../outages.ts";
 import { runUntilCommitted, type Transaction } from "../stm.ts";
 import type { ActiveJob } from "./layout.ts";
-import { ABORTED, type Ending, type JobPolicy } from "./policy.ts";
+import { ABORTED, type ClaimEnd, type JobPolicy } from "./policy.ts";
 import { isPostponement } from "./retry-errors.ts";
 
 /** What the handlers of work queues and schedules receive. */
@@ -130,7 +130,7 @@ export class Attempt<V, K> {
   }
 
   /** Calls the handler. Returns undefined if its `finish` has ended the claim. Never rejects. */
-  async run(): Promise<Ending | undefined> {
+  async run(): Promise<ClaimEnd | undefined> {
     const { policy, client } = this.#host;
     const { handler, timeoutMs } = this.#options;
     if (timeoutMs > 0) this.#timer = client.clock.timer(timeoutMs, () => this.#timeOut());

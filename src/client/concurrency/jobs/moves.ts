@@ -14,7 +14,7 @@ import { encodeRecord, type RecordClient } from "../records.ts";
 import type { ReadyJob } from "./choice.ts";
 import { type ActiveRecord, jobRecord, type ReadyRecord } from "./job-record.ts";
 import type { ActiveJob, QueueLayout, Written } from "./layout.ts";
-import type { Ending } from "./policy.ts";
+import type { ClaimEnd } from "./policy.ts";
 import { processStateOf } from "./process-state.ts";
 
 /** Moves per transaction. With their nested operations, they fit the default limit of 128. */
@@ -126,13 +126,13 @@ export class Moves {
    * Ends a claim, and returns the ending that was written. Undefined if the claim has ended before.
    * @param deadWorkerKey for the claim of another worker: its key, which must be gone
    */
-  async leave(job: ActiveJob, ending: Ending, deadWorkerKey?: string): Promise<Ending | undefined> {
+  async leave(job: ActiveJob, ending: ClaimEnd, deadWorkerKey?: string): Promise<ClaimEnd | undefined> {
     const layout = this.#layout;
     const { leanOps, ifAborted } = ending;
     const conditions = [compare.modRevision(job.key, "=", job.revision)];
     if (deadWorkerKey !== undefined) conditions.push(compare.absent(deadWorkerKey));
-    const writesOf = ({ ops, keepsLine }: Ending): Op[] => [...layout.release(job, keepsLine), ...ops];
-    const moveWith = (usual: Ending): TxnOp => {
+    const writesOf = ({ ops, keepsLine }: ClaimEnd): Op[] => [...layout.release(job, keepsLine), ...ops];
+    const moveWith = (usual: ClaimEnd): TxnOp => {
       // If the response is lost, the stored record shows whether this move gave the job up.
       const { givenUp, ops } = ifAborted ?? usual;
       const record = givenUp && (ops.at(-1) as PutOp);

@@ -82,14 +82,14 @@ export interface JobKind {
 }
 
 /** The writes that go with the end of a claim. */
-export interface Ending {
+export interface ClaimEnd {
   readonly ops: readonly Op[];
   /** Written instead if the store rejects `ops` for lack of space. */
   readonly leanOps?: readonly Op[];
   /** The job continues to block its line. */
   readonly keepsLine?: boolean;
   /** Written instead if the job was aborted. Set if `ops` return the job to the queue. */
-  readonly ifAborted?: Ending;
+  readonly ifAborted?: ClaimEnd;
   /** Reported once the writes are committed. */
   readonly givenUp?: GivenUpJob;
   /** "done": the handler has certainly done all its work. "returned": it may have stopped early. */
@@ -183,12 +183,12 @@ export class JobPolicy {
   }
 
   /** The handler has thrown `error`. */
-  failed(job: ActiveJob, error: unknown, clock: Clock): Ending {
+  failed(job: ActiveJob, error: unknown, clock: Clock): ClaimEnd {
     const { attempt, failures, returns } = job.record;
     const nowMs = clock.wallMs();
     const dueAt = chosenRetry(error, nowMs) ?? nowMs + backoffMs(failures, this.#backoffMs, this.#backoffMaxMs);
     if (dueAt !== "never" && isPostponement(error)) return this.#delayed(job, dueAt, withoutAttempt(job), nowMs);
-    const endingWith = (record: JobRecord & { readonly error: string }): Ending => {
+    const endingWith = (record: JobRecord & { readonly error: string }): ClaimEnd => {
       if (dueAt === "never") return this.#givenUp(job, record, nowMs, "non-retryable");
       return record.failures >= this.#attempts ? this.#givenUp(job, record, nowMs, "attempts") : this.#delayed(job, dueAt, record, nowMs);
     };
@@ -199,7 +199,7 @@ export class JobPolicy {
   }
 
   /** The job keeps its due time, so it returns to the front of the queue. */
-  interrupted(job: ActiveJob, nowMs: number, worker: "alive" | "gone"): Ending {
+  interrupted(job: ActiveJob, nowMs: number, worker: "alive" | "gone"): ClaimEnd {
     const { attempt, failures, error } = job.record;
     const returns = worker === "alive" ? (job.record.returns ?? 0) + 1 : job.record.returns;
     const record = { attempt, failures, returns, error, ...originOf(job.record) };
@@ -208,28 +208,28 @@ export class JobPolicy {
     return this.#givenUp(job, { ...record, error: text }, nowMs, "redeliveries");
   }
 
-  aborted(job: ActiveJob, nowMs: number): Ending {
+  aborted(job: ActiveJob, nowMs: number): ClaimEnd {
     const { attempt, failures } = job.record;
     const error = `${ABORTED.name}: ${ABORTED.message}`;
     return this.#givenUp(job, { attempt, failures, error, ...originOf(job.record) }, nowMs, "aborted");
   }
 
   /** Returns a job whose handler was never called. This does not count as an attempt. */
-  unstarted(job: ActiveJob, nowMs: number): Ending {
+  unstarted(job: ActiveJob, nowMs: number): ClaimEnd {
     return this.#returned(job, this.layout.frontKey(job), withoutAttempt(job), nowMs);
   }
 
-  #delayed(job: ActiveJob, dueAt: number, record: JobRecord, nowMs: number): Ending {
+  #delayed(job: ActiveJob, dueAt: number, record: JobRecord, nowMs: number): ClaimEnd {
     const { layout } = this;
     const readyKey = layout.retryKey(job.key, job.record, dueAt, true);
     return { ...this.#returned(job, readyKey, record, nowMs), keepsLine: layout.isOrdered(job.key) };
   }
 
-  #returned(job: ActiveJob, readyKey: string, record: JobRecord, nowMs: number): Ending {
+  #returned(job: ActiveJob, readyKey: string, record: JobRecord, nowMs: number): ClaimEnd {
     return { ops: this.layout.hinted(readyKey, record), ifAborted: this.aborted(job, nowMs) };
   }
 
-  #givenUp(job: ActiveJob, record: JobRecord & { readonly error: string }, nowMs: number, reason: GivenUpJob["reason"]): Ending {
+  #givenUp(job: ActiveJob, record: JobRecord & { readonly error: string }, nowMs: number, reason: GivenUpJob["reason"]): ClaimEnd {
     const key = job.line === undefined ? {} : { key: decodeId(job.line) };
     return {
       ops: this.#kind.exhausted(job, { ...record, failedAt: nowMs }),

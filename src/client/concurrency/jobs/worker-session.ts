@@ -27,7 +27,7 @@ import type { ActiveJob, QueueLayout } from "./layout.ts";
 import { Lines } from "./lines.ts";
 import { type Claim, Moves } from "./moves.ts";
 import { Permits, type QueueRateLimit } from "./permits.ts";
-import type { Ending, JobPolicy } from "./policy.ts";
+import type { ClaimEnd, JobPolicy } from "./policy.ts";
 import { pollingClock } from "./polling-clock.ts";
 import { type ProcessState, processStateOf } from "./process-state.ts";
 import { ReadyWindow, SLEEP_MAX_MS, WINDOW_SIZE } from "./ready-window.ts";
@@ -276,7 +276,7 @@ export class WorkerSession<V, K> implements AttemptHost<V, K>, IsolatedWorker {
     await Promise.all(orphans.map(({ worker, job }) => this.#leave(job, this.policy.interrupted(job, nowMs, "gone"), worker)));
   }
 
-  async #leave(job: ActiveJob, ending: Ending, deadWorkerKey?: string): Promise<boolean> {
+  async #leave(job: ActiveJob, ending: ClaimEnd, deadWorkerKey?: string): Promise<boolean> {
     const written = await this.#moves.leave(job, ending, deadWorkerKey);
     if (written?.givenUp !== undefined) this.policy.reportGivenUp(written.givenUp);
     return written !== undefined;
@@ -326,7 +326,7 @@ export class WorkerSession<V, K> implements AttemptHost<V, K>, IsolatedWorker {
     const refund = this.#permits?.take();
     try {
       let claim: Claim | undefined;
-      let ending: Ending | undefined;
+      let ending: ClaimEnd | undefined;
       let runMs = 0;
       try {
         // A suspect waits before its claim, because a crash counts against every claimed job.
@@ -358,8 +358,8 @@ export class WorkerSession<V, K> implements AttemptHost<V, K>, IsolatedWorker {
   }
 
   /** Returns undefined if the handler has ended the claim. */
-  async #attempt({ job, payload, isAborted }: Claim, consumer: Consumer<V, K>, refund?: () => void): Promise<Ending | undefined> {
-    const skip = (ending: Ending): Ending => {
+  async #attempt({ job, payload, isAborted }: Claim, consumer: Consumer<V, K>, refund?: () => void): Promise<ClaimEnd | undefined> {
+    const skip = (ending: ClaimEnd): ClaimEnd => {
       refund?.();
       return ending;
     };
@@ -383,7 +383,7 @@ export class WorkerSession<V, K> implements AttemptHost<V, K>, IsolatedWorker {
   }
 
   /** Returns true if that has acknowledged the job. */
-  async #end(claim: Claim, ending: Ending): Promise<boolean> {
+  async #end(claim: Claim, ending: ClaimEnd): Promise<boolean> {
     const { ops, result } = ending;
     const { job, payload } = claim;
     const { unacknowledged } = this.#owner;

@@ -1,6 +1,6 @@
 /** Store reads for console calls, split into short time slices and limited by a budget per call. */
 import { abortError } from "../../../api/rpc-errors.ts";
-import { type Ending, endingOf } from "../../../base/async/abort-listeners.ts";
+import { type AnySignal, signalOf } from "../../../base/async/abort-listeners.ts";
 import { base64Text } from "../../../base/bytes/bytes.ts";
 import type { Clock } from "../../../base/clock.ts";
 import type { Revision } from "../../../base/ids.ts";
@@ -28,14 +28,14 @@ export class CallBudget {
   valueBytesLeft = VALUE_BYTES_MAX;
   readonly #clock: Clock;
   readonly #scheduler: LowPriorityScheduler;
-  readonly #signal: Ending | undefined;
+  readonly #signal: AnySignal | undefined;
   readonly #beganMs: number;
   #sinceMs: number;
   #workedMs = 0;
 
   constructor(
     { member, scheduler }: Pick<ConsoleCore, "scheduler"> & { readonly member: Pick<ServiceCore, "clock"> },
-    signal: Ending | undefined,
+    signal: AnySignal | undefined,
   ) {
     this.#clock = member.clock;
     this.#scheduler = scheduler;
@@ -86,8 +86,8 @@ export async function withReadView<Result>(
 ): Promise<Result> {
   // A page makes several calls concurrently, so even the first slice is scheduled.
   await core.scheduler.next();
-  return core.member.reading(endingOf(context), async ({ store }) => {
-    const budget = new CallBudget(core, endingOf(context));
+  return core.member.reading(signalOf(context), async ({ store }) => {
+    const budget = new CallBudget(core, signalOf(context));
     const browser = store.browse(revision ?? 0, budget.maybeYield);
     try {
       return await work(browser, budget);

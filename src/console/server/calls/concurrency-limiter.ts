@@ -3,7 +3,7 @@
  * are rejected when it is full.
  */
 import { abortError } from "../../../api/rpc-errors.ts";
-import { addAbortListener, type Ending, removeAbortListener } from "../../../base/async/abort-listeners.ts";
+import { type AnySignal, addAbortListener, removeAbortListener } from "../../../base/async/abort-listeners.ts";
 import { EtcdError, GrpcCode } from "../../../base/errors.ts";
 
 export interface ConcurrencyLimits {
@@ -31,7 +31,7 @@ export class ConcurrencyLimiter {
    * Runs `work` once a slot is free.
    * @throws console-busy, or the signal's reason if it is aborted while waiting
    */
-  async pass<Result>(caller: string, signal: Ending | undefined, work: () => Promise<Result>): Promise<Result> {
+  async pass<Result>(caller: string, signal: AnySignal | undefined, work: () => Promise<Result>): Promise<Result> {
     if (this.#mayRun(caller)) this.#begin(caller);
     else await this.#wait(caller, signal);
     try {
@@ -50,14 +50,14 @@ export class ConcurrencyLimiter {
     this.#running.set(caller, (this.#running.get(caller) ?? 0) + 1);
   }
 
-  #wait(caller: string, signal: Ending | undefined): Promise<void> {
+  #wait(caller: string, signal: AnySignal | undefined): Promise<void> {
     if (signal?.aborted === true) throw abortError(signal);
     if (this.#waiting.length >= this.#limits.waiting)
       throw new EtcdError("console-busy", GrpcCode.ResourceExhausted, "too many concurrent console requests; try again");
     return new Promise((resolve, reject) => {
       const leave = (): void => {
         this.#waiting.splice(this.#waiting.indexOf(waiter), 1);
-        reject(abortError(signal as Ending));
+        reject(abortError(signal as AnySignal));
       };
       const waiter: Waiter = {
         caller,

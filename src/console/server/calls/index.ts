@@ -4,7 +4,7 @@
  */
 
 import { InvariantError } from "../../../base/assert.ts";
-import { endingOf } from "../../../base/async/abort-listeners.ts";
+import { signalOf } from "../../../base/async/abort-listeners.ts";
 import { EtcdError, GrpcCode } from "../../../base/errors.ts";
 import { RowCorruptError } from "../../../mvcc/index.ts";
 import type { ConsoleContext, ConsoleService } from "../console.contract.ts";
@@ -108,7 +108,7 @@ export function createConsole(parts: ConsoleParts): ConsoleService {
   const searches = new ConcurrencyLimiter(SEARCHES);
   const shared = new ResponseCache(core.member.clock);
   const work = (handler: ConsoleHandler, request: unknown, context: ConsoleContext): Promise<object> =>
-    (SCANNING.has(handler) ? searches : calls).pass(context.caller, endingOf(context), () => handler(core, request, context));
+    (SCANNING.has(handler) ? searches : calls).pass(context.caller, signalOf(context), () => handler(core, request, context));
   return {
     follow: (subscriber, context) =>
       follow(core, calls, subscriber, context).catch((error) => Promise.reject(toClientError(core, "live", error))),

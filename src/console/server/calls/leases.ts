@@ -2,7 +2,7 @@
  * The `leases` call. It is paginated because there can be a million leases, or a million keys on
  * one lease.
  */
-import { endingOf } from "../../../base/async/abort-listeners.ts";
+import { signalOf } from "../../../base/async/abort-listeners.ts";
 import type { KeyString } from "../../../base/bytes/bytes.ts";
 import type { LeaseId } from "../../../base/ids.ts";
 import { listableLeases } from "../../../server/services/lease-permissions.ts";
@@ -24,11 +24,11 @@ export const leases: ConsoleHandler = async (core, request, context): Promise<Le
   const caller = await member.access.requireUser(context);
   const { lessor, store } = member.state;
   const all = lessor.unorderedIds();
-  const listable = await listableLeases(member, caller, all, member.state.slicer(endingOf(context)));
+  const listable = await listableLeases(member, caller, all, member.state.slicer(signalOf(context)));
   // The extra ID is the start of the next page.
   const lowest = new LowestIds(limit + 1);
   let [rank, count] = [0, 0];
-  await new CallBudget(core, endingOf(context)).each(listable, (id) => {
+  await new CallBudget(core, signalOf(context)).each(listable, (id) => {
     count += 1;
     if (from !== undefined && id < from) rank += 1;
     else lowest.add(id);

@@ -1,7 +1,7 @@
 /** Looks up the remaining TTLs of leases, which only the leader knows. */
 
 import * as api from "../../../api/index.ts";
-import { endingOf } from "../../../base/async/abort-listeners.ts";
+import { signalOf } from "../../../base/async/abort-listeners.ts";
 import { EtcdError } from "../../../base/errors.ts";
 import type { LeaseId } from "../../../base/ids.ts";
 import { CallDeadline } from "../../../server/calls/call-deadline.ts";
@@ -29,7 +29,7 @@ export class RemainingTtls {
     if (member.isLeader) return member.state.lessor.remainingTtl(lease, member.leases.nowMs());
     this.#requested += 1;
     if (this.#unknown || this.#requested > REQUESTED_MAX) return undefined;
-    const deadline = new CallDeadline(member.clock, RESPONSE_TIMEOUT_MS, endingOf(this.#context));
+    const deadline = new CallDeadline(member.clock, RESPONSE_TIMEOUT_MS, signalOf(this.#context));
     const { token, commonName } = this.#context;
     try {
       const { ttl } = await services.lease.leaseTimeToLive(api.LeaseTimeToLiveRequest.create({ id: lease }), {

@@ -4,7 +4,7 @@
  * none bypass the cache.
  */
 import { abortError } from "../../../api/rpc-errors.ts";
-import { addAbortListener, type Ending, endingOf, removeAbortListener } from "../../../base/async/abort-listeners.ts";
+import { type AnySignal, addAbortListener, removeAbortListener, signalOf } from "../../../base/async/abort-listeners.ts";
 import type { Clock } from "../../../base/clock.ts";
 import type { ConsoleContext } from "../console.contract.ts";
 import { RunningCall } from "../console.contract.ts";
@@ -21,7 +21,7 @@ interface Shared {
   /** A lower bound on the response's revision. */
   revision: number;
   /** Aborted when the last waiter cancels. */
-  readonly ending: RunningCall;
+  readonly call: RunningCall;
   waiting: number;
 }
 
@@ -55,13 +55,13 @@ export class ResponseCache {
       if (shared !== undefined) this.#drop(key, shared);
       shared = this.#begin(cacheable, revision, make);
     }
-    return this.#wait(key, shared, endingOf(context));
+    return this.#wait(key, shared, signalOf(context));
   }
 
   #begin({ key, freshMs, context }: CacheableRequest, revision: number, make: Make): Shared {
-    const ending = new RunningCall(context);
-    const response = make(ending);
-    const shared: Shared = { response, untilMs: this.#clock.monotonicMs() + freshMs, revision, ending, waiting: 0 };
+    const call = new RunningCall(context);
+    const response = make(call);
+    const shared: Shared = { response, untilMs: this.#clock.monotonicMs() + freshMs, revision, call, waiting: 0 };
     this.#responses.set(key, shared);
     response.then(
       (made) => {
@@ -73,12 +73,12 @@ export class ResponseCache {
     return shared;
   }
 
-  async #wait(key: string, shared: Shared, signal: Ending | undefined): Promise<object> {
+  async #wait(key: string, shared: Shared, signal: AnySignal | undefined): Promise<object> {
     shared.waiting += 1;
     let leave: (() => void) | undefined;
     try {
       const left = new Promise<never>((_, reject) => {
-        leave = () => reject(abortError(signal as Ending));
+        leave = () => reject(abortError(signal as AnySignal));
         addAbortListener(signal, leave);
       });
       return await Promise.race([shared.response as Promise<object>, left]);
@@ -87,7 +87,7 @@ export class ResponseCache {
       shared.waiting -= 1;
       if (shared.waiting === 0 && signal?.aborted) {
         this.#drop(key, shared);
-        shared.ending.abort(abortError(signal));
+        shared.call.abort(abortError(signal));
       }
     }
   }

@@ -459,7 +459,7 @@ export class Connection implements StreamHost, SenderOwner, FrameSink {
         }
       }
       if (end) stream.remoteClosed = true;
-      this.#handOver(stream, bytes, at, to, end);
+      this.#deliver(stream, bytes, at, to, end);
     }
   }
 
@@ -555,7 +555,7 @@ export class Connection implements StreamHost, SenderOwner, FrameSink {
     const handler = this.#options.open(stream, fields);
     if (stream.localClosed) return;
     stream.handler = handler;
-    if (end) this.#handOver(stream, EMPTY_BYTES, 0, 0, true);
+    if (end) this.#deliver(stream, EMPTY_BYTES, 0, 0, true);
   }
 
   /**
@@ -572,14 +572,14 @@ export class Connection implements StreamHost, SenderOwner, FrameSink {
     else if (!end || !this.#fields.wellFormedTrailers || stream.contentLeft > 0) this.#resetStream(stream, H2Code.PROTOCOL_ERROR);
     else {
       stream.remoteClosed = true;
-      this.#handOver(stream, EMPTY_BYTES, 0, 0, true);
+      this.#deliver(stream, EMPTY_BYTES, 0, 0, true);
     }
   }
 
   /**
    * Passes request data to its call, or defers it while the client is not reading its responses.
    */
-  #handOver(stream: Stream, bytes: Uint8Array, at: number, to: number, end: boolean): void {
+  #deliver(stream: Stream, bytes: Uint8Array, at: number, to: number, end: boolean): void {
     const hold = this.#sender.congested || (this.#deferred.calls > 0 && stream.handler?.respondsImmediately === true);
     const first = hold && !stream.holds;
     if (!stream.receive(bytes, at, to, end, hold)) this.#resetStream(stream, H2Code.ENHANCE_YOUR_CALM);

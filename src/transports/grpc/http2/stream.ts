@@ -24,14 +24,14 @@ export interface StreamHost {
   remove(stream: Stream, resetByUs: boolean): void;
 }
 
-interface Ending {
+interface StreamEnd {
   readonly code: number;
   readonly message: string;
   readonly resetCode: H2Code;
 }
 
 /** The ending of a non-gRPC response, which has no trailers. */
-const WITHOUT_TRAILERS: Ending = { code: 0, message: "", resetCode: H2Code.NO_ERROR };
+const WITHOUT_TRAILERS: StreamEnd = { code: 0, message: "", resetCode: H2Code.NO_ERROR };
 
 /**
  * One HTTP/2 stream, which carries one call. It holds the stream's state and rules. The connection
@@ -67,7 +67,7 @@ export class Stream implements GrpcCall {
   /** All data so far, sent or queued. A unary response that fits one frame is not counted. */
   responseBytes = 0;
   /** The status to send after the data. */
-  private ending: Ending | undefined;
+  private ending: StreamEnd | undefined;
   /** While the handler waits for `drained`: the unsent bytes at which it gets that. Otherwise -1. */
   private drainedAt = -1;
   private left: (() => void) | undefined;
@@ -378,7 +378,7 @@ export class Stream implements GrpcCall {
   }
 
   /** Ends the stream after all data has been sent. */
-  private close(ending: Ending): void {
+  private close(ending: StreamEnd): void {
     if (ending === WITHOUT_TRAILERS) this.sender.endData(this.id);
     else this.sender.trailers(this, ending.code, ending.message);
     this.closeLocal(ending.resetCode);

@@ -47,7 +47,7 @@ export function becomesReady({ newcomer, leaseLeft }: State): boolean {
 export function claimant(state: State, bounds: InSyncBounds, heard: readonly Replica[], empty: number): Replica | undefined {
   const voters: readonly string[] = state.replicas.filter(({ role }) => role === "voter").map(({ id }) => id);
   const survivors = heard.map((one): ReplicaStatus => {
-    const notes = { sawQuorumLoss: one.isWitness, withdrawnFor: one.isNoteUnseen ? undefined : one.withdrawn };
+    const notes = { sawQuorumLoss: one.sawQuorumLoss, withdrawnFor: one.isNoteUnseen ? undefined : one.withdrawn };
     const index = LOSS_BOUND - (one.lacks?.span ?? -1);
     return {
       ...emptyReplica(one.id),

@@ -36,7 +36,7 @@ export const IN_SYNC_SCENARIOS: readonly InSyncScenario[] = [
     events: ["failover"],
     lease: 1,
     empty: 1,
-    finds: ["in-sync-needs-no-witness", "in-sync-witness-waits"],
+    finds: ["in-sync-needs-no-observer", "in-sync-observer-waits"],
   },
   {
     name: "in-sync, stranded learner",

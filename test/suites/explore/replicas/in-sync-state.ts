@@ -37,7 +37,7 @@ export interface Replica {
   readonly hasList: boolean;
   /** The acknowledged writes that it lacks: the age of the first, and the time until the last. */
   readonly lacks: { readonly age: number; readonly span: number } | undefined;
-  readonly isWitness: boolean;
+  readonly sawQuorumLoss: boolean;
   readonly sincePromise: number;
   /** Its note on disk, for the current version of the record or for another one. */
   readonly withdrawn: "current" | "other" | undefined;
@@ -98,8 +98,8 @@ export function breachOfState({ replicas, list, inSync, writes, claim, leaseLeft
 export function breachOfClaim(state: State, heard: readonly Replica[], empty: number, source: Replica): string | undefined {
   const listed = heard.filter(({ id }) => state.inSync.includes(id));
   if (listed.length > 0 && exceedsBound(source)) return "a failover loses more than the loss bound";
-  const mayBegin = listed.some(({ isWitness }) => isWitness) || state.recordAge >= VOLUME_TIMEOUT || isQuorum(state, heard, empty);
-  return mayBegin ? undefined : "a failover without a listed witness does not wait";
+  const mayBegin = listed.some(({ sawQuorumLoss }) => sawQuorumLoss) || state.recordAge >= VOLUME_TIMEOUT || isQuorum(state, heard, empty);
+  return mayBegin ? undefined : "a failover without a listed observer does not wait";
 }
 
 /** Invariant 8, for survivors of which none is listed, while members rely on promises. */

@@ -44,7 +44,7 @@ export class InSync implements Model<State> {
 
   constructor(bounds: InSyncBounds) {
     this.#bounds = bounds;
-    const replica = { ...STOPPED, ...CAUGHT_UP, ...NO_NOTE, link: "connected", isWitness: false } as const;
+    const replica = { ...STOPPED, ...CAUGHT_UP, ...NO_NOTE, link: "connected", sawQuorumLoss: false } as const;
     this.initial = {
       replicas: bounds.faultsOf.map((_, at) => ({ id: String(at), role: at < 3 ? "voter" : "learner", ...replica })),
       ...{ leader: "0", list: undefined, proposal: undefined, isRecorded: false, inSync: NONE, recordAge: 0, writes: NONE },
@@ -66,7 +66,7 @@ export class InSync implements Model<State> {
     // Liveness needs time only for a failover. With a leader, heartbeats would never end.
     moves.push(["time passes", this.#tick(state), state.leader === undefined]);
     return moves.map(([label, moved, isFair = false, breach]) => {
-      const next = this.#has("failover") ? witness(state, this.#replicate(moved)) : this.#replicate(moved);
+      const next = this.#has("failover") ? observeQuorumLoss(state, this.#replicate(moved)) : this.#replicate(moved);
       return { label, next, isFair, breach: breach ?? breachOfState(next) };
     });
   }
@@ -158,7 +158,7 @@ export class InSync implements Model<State> {
     }
     if (state.claim === "sent") return yield ["the claim takes effect", { ...state, claim: "won", writes: NONE }, true];
     const isReady = (one: Replica): boolean =>
-      state.inSync.includes(one.id) && one.isWitness && (!promises || (one.withdrawn === "current" && !one.isNoteUnseen));
+      state.inSync.includes(one.id) && one.sawQuorumLoss && (!promises || (one.withdrawn === "current" && !one.isNoteUnseen));
     const subsets = stranded.reduce<Replica[][]>((found, one) => found.flatMap((some) => [some, [...some, one]]), [[]]);
     for (const heard of subsets.slice(1)) {
       for (let empty = 0; empty <= emptyMax; empty += 1) {
@@ -175,7 +175,7 @@ export class InSync implements Model<State> {
             breachOfClaim(state, heard, empty, source),
           ];
         else if (state.recordAge >= lease && heard.some(isReady) && !isQuorum(state, heard))
-          yield [label, state, false, "a listed witness does not fail over after the lease"];
+          yield [label, state, false, "a listed observer does not fail over after the lease"];
       }
     }
   }
@@ -189,36 +189,37 @@ export class InSync implements Model<State> {
         each(state, ({ link, lacks: { age } = { age: 0 } }) => link !== "connected" && { lacks: { age, span: age } }),
       ];
     const mayClose = state.newcomer?.startsWith("ready") ?? true;
-    for (const { id, link, intent, withdrawn, isWitness } of state.replicas.filter(({ role }) => role !== "removed")) {
+    for (const { id, link, intent, withdrawn, sawQuorumLoss } of state.replicas.filter(({ role }) => role !== "removed")) {
       const event = (label: string, changes: Partial<Replica>): Move => [`${id} ${label}`, change(state, id, changes)];
       if (link !== "connected" && this.#bounds.isPermanent !== true) yield event("is connected", { link: "connected" });
       for (const fault of this.#bounds.faultsOf[Number(id)] ?? []) {
         if (fault === link) continue;
         if (fault === "slow" || fault === "cut off") yield event(`is ${fault}`, { link: fault });
         if (fault === "down") yield event("crashes", STOPPED);
-        if (fault === "down" && isWitness) yield event("crashes before it has noted the lost quorum", { ...STOPPED, isWitness: false });
+        if (fault === "down" && sawQuorumLoss)
+          yield event("crashes before it has noted the lost quorum", { ...STOPPED, sawQuorumLoss: false });
         if ((fault === "close" || fault === "leave") && link === "connected" && !intent && mayClose)
           yield event(`begins to ${fault}`, { intent: fault });
         if (fault === "lost note" && withdrawn)
           yield event("crashes, and loses its notes", {
             ...STOPPED,
-            isWitness: false,
+            sawQuorumLoss: false,
             withdrawn: this.#bounds.trustsNotes ? undefined : "other",
           });
       }
     }
   }
 
-  /** Stands in for Raft and `Witness.follow`. */
+  /** Stands in for Raft and `QuorumObserver.follow`. */
   #replicate(state: State): State {
     if (state.leader === undefined) return state;
     if (!hasQuorum(state) || !mayLead(state.replicas[Number(state.leader)]!)) return { ...state, leader: undefined, isRecorded: false };
     // A restarted replica also drops its notes when it serves on promises.
     const serves = state.leaseLeft + state.promisedLeft > 0;
     return each(state, (one) => {
-      if (!hasLeader(state, one) || (one.hasList && !one.lacks && !one.isWitness && !one.withdrawn)) return undefined;
+      if (!hasLeader(state, one) || (one.hasList && !one.lacks && !one.sawQuorumLoss && !one.withdrawn)) return undefined;
       return {
-        isWitness: false,
+        sawQuorumLoss: false,
         ...(one.link === "connected" && CAUGHT_UP),
         ...((one.isNoteUnseen ? state.leaseLeft > 0 : serves) && NO_NOTE),
       };
@@ -266,10 +267,11 @@ function commit(state: State, list: State["list"]): State {
 }
 
 /** Marks the running replicas that have just lost their leader. */
-function witness(before: State, state: State): State {
+function observeQuorumLoss(before: State, state: State): State {
   return each(
     state,
-    (one) => one.link !== "down" && !hasLeader(state, one) && hasLeader(before, before.replicas[Number(one.id)]!) && { isWitness: true },
+    (one) =>
+      one.link !== "down" && !hasLeader(state, one) && hasLeader(before, before.replicas[Number(one.id)]!) && { sawQuorumLoss: true },
   );
 }
 

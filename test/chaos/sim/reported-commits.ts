@@ -1,12 +1,12 @@
 /**
- * H4: a rolled-back member uses the reports of its peers (src/raft/witnesses.ts). The check runs at
- * each of its votes, so a later loss is excused only if the witnesses did not respond in time.
+ * H4: a rolled-back member uses the reports of its peers (src/raft/reported-commits.ts). The check runs at
+ * each of its votes, so a later loss is excused only if the peers did not respond in time.
  */
 import type { MemberId } from "../../../src/base/ids.ts";
 import type { Message, RaftStatus, VoteRequest } from "../../../src/raft/index.ts";
 
 /** The reports that one process has received. */
-export class Witnesses {
+export class ReportedCommits {
   readonly #responded = new Set<MemberId>();
   readonly #requests = new Map<MemberId, VoteRequest>();
   #commit = { index: 0, term: 0 };
@@ -27,7 +27,7 @@ export class Witnesses {
     this.#vote = `${term} ${vote}`;
     if (before === undefined || before === this.#vote || vote === 0n) return undefined;
     const silent = voters.filter((voter) => voter !== id && !this.#responded.has(voter));
-    if (silent.length > 0 && !hasWaited && !this.#hasHeardLeader) return `votes in term ${term} before its witnesses had time to respond`;
+    if (silent.length > 0 && !hasWaited && !this.#hasHeardLeader) return `votes in term ${term} before its peers had time to respond`;
     const request = this.#requests.get(vote);
     return request?.term === term ? this.#breachBy(request) : undefined;
   }
@@ -35,6 +35,6 @@ export class Witnesses {
   #breachBy({ term, lastIndex, lastTerm }: VoteRequest): string | undefined {
     const commit = this.#commit;
     const isBehind = lastTerm < commit.term || (lastTerm === commit.term && lastIndex < commit.index);
-    return isBehind ? `votes in term ${term} for a log without entry ${commit.index}, which a witness has committed` : undefined;
+    return isBehind ? `votes in term ${term} for a log without entry ${commit.index}, which a peer has committed` : undefined;
   }
 }

@@ -7,7 +7,7 @@ import type { ReplicaSite } from "../../joining/recovery.contract.ts";
 import { ReplicaFile } from "../../joining/replica-record.ts";
 import type { ClusterRecord } from "../protocol/record.ts";
 import { notesOf } from "./notes.ts";
-import { Witness } from "./witness.ts";
+import { QuorumObserver } from "./quorum-observer.ts";
 
 const record = { inSync: ["1"], failover: false, leaseMs: 30_000, nonce: "n" } as unknown as ClusterRecord;
 const STALE = { record, version: "v", staleMs: 30_000 };
@@ -17,15 +17,15 @@ async function startOn(disk: ModelDisk) {
   await disk.makeDirectory("/data");
   const deps = { disk, clock, logger: silentLogger, random: seededRandom(1) };
   const file = await ReplicaFile.open({ config: { dataDirectory: "/data", initialClusterToken: "" }, deps });
-  return { clock, file, witness: new Witness({ file, deps } as unknown as ReplicaSite, undefined) };
+  return { clock, file, observer: new QuorumObserver({ file, deps } as unknown as ReplicaSite, undefined) };
 }
 
 it("a restarted replica withdraws only when the promise of its previous process has ended", async () => {
-  const { clock, file, witness } = await startOn(new ModelDisk());
+  const { clock, file, observer } = await startOn(new ModelDisk());
   const withdrawals: unknown[] = [];
   for (const ms of [9999, 1]) {
     clock.advance(ms);
-    await witness.onRead(STALE, 0);
+    await observer.onRead(STALE, 0);
     withdrawals.push(notesOf(file).withdrawnFor);
   }
   expect(withdrawals).toEqual([undefined, "n"]);
@@ -38,13 +38,13 @@ it.each(["nothing", "a restart", "a restart with damaged notes", "an error of th
     const first = await startOn(disk);
     first.clock.advance(30_000);
     if (event.includes("error")) disk.faults.syncError = "once";
-    await first.witness.onRead(STALE, 0);
+    await first.observer.onRead(STALE, 0);
     if (event.includes("damaged")) disk.flipBit("/data/replica", 20, 1);
-    const { witness, file } = event.includes("restart") ? await startOn(disk) : first;
+    const { observer, file } = event.includes("restart") ? await startOn(disk) : first;
     for (const hasLease of [false, true]) {
-      witness.follow(true, hasLease);
+      observer.follow(true, hasLease);
       await file.settled();
-      expect(witness.promise()).toBe(hasLease);
+      expect(observer.promise()).toBe(hasLease);
     }
   },
 );

@@ -1,7 +1,7 @@
 /**
  * Keeps a member whose disk was rolled back from outvoting a peer that has the lost entries
  * (docs/internals/adr/0010-elections.md). Such a member cannot see its own loss, but a peer's vote
- * messages carry the commit index, which makes that peer a witness.
+ * messages carry the commit index.
  *
  * Invariant: a member neither votes for nor campaigns with a log that is behind a commit that a peer
  * has reported since the member's start. After a start, it does neither until every voter has

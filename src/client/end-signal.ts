@@ -1,7 +1,7 @@
 /** A one-shot notification like an AbortSignal. Adding or removing a listener takes constant time. */
 import type { EtcdError } from "../base/errors.ts";
 
-export class Ending {
+export class EndSignal {
   #error: EtcdError | undefined;
   readonly #listeners = new Set<(error: EtcdError) => void>();
 

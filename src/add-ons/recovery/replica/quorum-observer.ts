@@ -17,7 +17,7 @@ const OUTLIVED_MS = 3000;
 /** The time waited is noted in such steps. A live cluster's record changes sooner. */
 const STEP_MS = 6000;
 
-export class Witness {
+export class QuorumObserver {
   readonly #site: ReplicaSite;
   readonly #store: RecordStore | undefined;
   #hasLeader = false;
