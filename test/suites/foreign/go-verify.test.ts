@@ -1,7 +1,7 @@
 /**
  * Generated certificate chains get the same verdict from us and from Go's crypto/tls and
- * crypto/x509. `CHAINS` and `SEED` choose the fresh chains. `UPDATE=1` records Go's verdicts on the
- * sample again, which every change to the generator requires.
+ * crypto/x509. `CHAINS` and `SEED` choose the further chains, which are fresh in the release check.
+ * `UPDATE=1` records Go's verdicts on the sample again, which every change to the generator requires.
  */
 import { execFileSync } from "node:child_process";
 import { randomInt, X509Certificate } from "node:crypto";
@@ -11,14 +11,16 @@ import { authoritiesIn } from "../../../src/net/tls/authorities.ts";
 import { pem } from "../../../src/net/tls/files/certificate.ts";
 import { verifyCertificates } from "../../../src/net/tls/verification.ts";
 import { VerificationError } from "../../../src/net/tls/x509/verification-error.ts";
-import { amount } from "../../support/amounts.ts";
+import { amount, IS_FULL } from "../../support/amounts.ts";
 import { type Chain, chainOf } from "../../support/generated-chains/chains.ts";
 import { MAPPED } from "../../support/generated-chains/names.ts";
 import { goProgram } from "./go-program.ts";
 
 const RECORD = new URL("../../golden/go-verdicts.json", import.meta.url);
 const RECORDED_CHAINS = 3000;
-const FRESH_CHAINS = Number(process.env.CHAINS ?? 1000);
+/** Its chain has a mailbox with a second "@" under a name constraint, which the sample lacks. */
+const CI_SEED = 152_766_219;
+const FURTHER_CHAINS = Number(process.env.CHAINS ?? 1000);
 
 interface Verdict {
   /** Empty if the chain is accepted. */
@@ -99,10 +101,10 @@ it("chains get the verdicts that were recorded from Go", { timeout: 900_000 }, (
   expect(differences(0, chainsFrom(0, count), verdicts, go.startsWith("go1.26"))).toEqual([]);
 });
 
-it("fresh chains get the verdicts that Go gives", { timeout: 900_000 }, ({ skip }) => {
+it("further chains get the verdicts that Go gives", { timeout: 900_000 }, ({ skip }) => {
   const found = goProgram({ download: false, name: "go-verify" });
   if ("missing" in found) return skip(`certificates are not compared with Go: ${found.missing}`);
-  const seed = Number(process.env.SEED ?? randomInt(2 ** 31));
-  const chains = chainsFrom(seed, FRESH_CHAINS);
+  const seed = Number(process.env.SEED ?? (IS_FULL ? randomInt(2 ** 31) : CI_SEED));
+  const chains = chainsFrom(seed, FURTHER_CHAINS);
   expect(differences(seed, chains, goVerdicts(found.program, chains))).toEqual([]);
 });

@@ -8,8 +8,8 @@ export interface Mailbox {
   readonly domain: string;
 }
 
-const QUOTED = /^"((?:[^\0\t\n\r"\\]|\\[^\0\n\r])*)"@(.*)$/s;
-const UNQUOTED = /^((?:[\w!#$%&'*+\-/=?^`{|}~.]|\\.)+)@(.*)$/s;
+const QUOTED = /^"((?:[^\0\t\n\r"\\]|\\[^\0\n\r])*)"@([^@]*)$/s;
+const UNQUOTED = /^((?:[\w!#$%&'*+\-/=?^`{|}~.]|\\.)+)@([^@]*)$/s;
 
 /** Undefined if `text`, which is ASCII, is malformed. */
 export function mailboxOf(text: string): Mailbox | undefined {
