@@ -9,6 +9,8 @@ import { type EtcdClient, json } from "../../../src/client/index.ts";
 export const WATCHED = ["busy/", "rare/", "quiet/"] as const;
 /** A job's `finish` writes the job's value as a key below this prefix. */
 export const DONE = "done/";
+/** Every process keeps adding keys below this prefix, whose limit rises before each step. */
+export const LIMITED = "limited/";
 
 export interface User {
   readonly id: string;

@@ -1,11 +1,11 @@
 /** Each process records its calls and observations in a file, which outlasts a SIGKILL. */
 import { appendFileSync, readFileSync } from "node:fs";
 
-export const CALL_KINDS = ["put", "job", "add", "user"] as const;
+export const CALL_KINDS = ["put", "job", "add", "user", "runaway"] as const;
 export type CallKind = (typeof CALL_KINDS)[number];
 
-/** "duplicate" is the rejection by a unique index. */
-export type Outcome = "acknowledged" | "duplicate" | "rejected" | "uncertain";
+/** "duplicate" is the rejection by a unique index, and "full" that by a limit. */
+export type Outcome = "acknowledged" | "duplicate" | "full" | "rejected" | "uncertain";
 
 export interface Call {
   readonly kind: CallKind;

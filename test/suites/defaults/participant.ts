@@ -34,12 +34,12 @@ export class Participant {
     this.#program.type("resume\n");
   }
 
-  /** Waits for more acknowledged calls of every kind, so that no check passes for lack of them. */
+  /** Waits for more calls of every kind, so that no check passes for lack of them. */
   async untilProgress(): Promise<void> {
-    for (const [kind, count] of CALL_KINDS.map((one) => [one, this.#acknowledged(one)] as const))
+    for (const [kind, count] of CALL_KINDS.map((one) => [one, this.#endedAsExpected(one)] as const))
       await until(
         `${this.journal.name} has ${CALLS_MIN} more calls of the kind ${kind}`,
-        () => this.#acknowledged(kind) >= count + CALLS_MIN,
+        () => this.#endedAsExpected(kind) >= count + CALLS_MIN,
       );
   }
 
@@ -61,7 +61,7 @@ export class Participant {
     await this.#program.kill();
   }
 
-  #acknowledged(kind: CallKind): number {
-    return withOutcome(this.journal.calls(kind), "acknowledged").length;
+  #endedAsExpected(kind: CallKind): number {
+    return withOutcome(this.journal.calls(kind), kind === "runaway" ? "full" : "acknowledged").length;
   }
 }

@@ -5,9 +5,11 @@ import { namedMachines } from "../examples/machines.ts";
 import { checkCollection } from "./checks/collection.ts";
 import { checkCounter } from "./checks/counter.ts";
 import { checkJobs } from "./checks/jobs.ts";
+import { checkLimit } from "./checks/limit.ts";
 import { checkReplicas } from "./checks/replicas.ts";
 import { checkWatches } from "./checks/watches.ts";
 import { compact, provokeCompaction } from "./compactions.ts";
+import { LIMITED } from "./data.ts";
 import { type Call, type Outcome, withOutcome } from "./journal.ts";
 import { writeProject } from "./project.ts";
 import { pageAt, Service } from "./service.ts";
@@ -18,6 +20,7 @@ const LIMIT_MS = 600_000;
 const SHORT_QUIET_MS = 20_000;
 /** Also longer than the timers that run once a minute. */
 const LONG_QUIET_MS = 65_000;
+const LIMIT_STEP_KEYS = 40;
 
 setTimeout(() => assert.fail("the suite has not finished within ten minutes"), LIMIT_MS);
 const [, directory = ""] = process.argv.slice(2);
@@ -32,9 +35,13 @@ function callsWith(...outcomes: readonly Outcome[]): Call[] {
   return service.participants.flatMap(({ journal }) => withOutcome(journal.calls(), ...outcomes));
 }
 
+let keysMax = 0;
+
 /** Runs the load during and after `fault`, then all checks. Without a fault, no call may fail. */
 async function step(name: string, fault?: () => Promise<void>): Promise<void> {
   const earlier = new Set(callsWith("rejected", "uncertain").map(({ id }) => id));
+  keysMax += LIMIT_STEP_KEYS;
+  await service.client.maintenance.setLimit(LIMITED, { keys: keysMax });
   for (const participant of service.running) participant.resume();
   await fault?.();
   const earlierReport = await report();
@@ -47,6 +54,7 @@ async function step(name: string, fault?: () => Promise<void>): Promise<void> {
   await service.client.put(`rare/${name}`, "");
   const results: string[] = [];
   for (const check of [checkWatches, checkJobs, checkCounter, checkCollection, checkReplicas]) results.push(await check(service));
+  results.push(await checkLimit(service, keysMax));
   await until("the README's cron job has run again", async () => (await report()) !== earlierReport);
   note(`${name}: ${results.join(", ")}`);
 }
@@ -72,6 +80,8 @@ async function loseDisk(): Promise<void> {
 await Promise.all([0, 1, 2].map((at) => service.start(at)));
 const networkClient = await service.startNetworkClient();
 await service.client.put("quiet/first", "");
+// The collection stays far below its limit, which must therefore reject none of its writes.
+await service.client.maintenance.setLimit("users/", { keys: 1000, bytes: 10_000_000 });
 await step("first load");
 
 await provokeCompaction(service.client);

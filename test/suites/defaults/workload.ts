@@ -7,7 +7,7 @@ import { createInterface } from "node:readline";
 import { DuplicateError } from "../../../src/client/concurrency/index.ts";
 import { type EtcdClient, EtcdError, mayHaveHappened, op, type Watcher } from "../../../src/client/index.ts";
 import { sleep } from "../../support/waiting.ts";
-import { counterOf, DONE, queueOf, usersOf, WATCHED } from "./data.ts";
+import { counterOf, DONE, LIMITED, queueOf, usersOf, WATCHED } from "./data.ts";
 import { type Call, Journal } from "./journal.ts";
 
 const CALL_PAUSE_MS = 100;
@@ -48,6 +48,7 @@ export function startWorkload(client: EtcdClient): { close(): Promise<void> } {
     (id) => recordCall(journal, { kind: "job", id }, async () => void (await queue.add(id))),
     (id) => recordCall(journal, { kind: "add", id }, () => counter.add(1)),
     writeUser,
+    (id) => recordCall(journal, { kind: "runaway", id }, async () => (await client.put(LIMITED + id, "")).revision),
   ];
 
   let count = 0;
@@ -87,6 +88,7 @@ async function recordCall(journal: Journal, call: Omit<Call, "outcome">, send: (
   } catch (error) {
     if (error instanceof DuplicateError) return journal.add({ type: "call", ...call, outcome: "duplicate" });
     if (!EtcdError.is(error)) throw error;
+    if (call.kind === "runaway" && error.reason === "prefix-limit") return journal.add({ type: "call", ...call, outcome: "full" });
     journal.add({ type: "call", ...call, outcome: mayHaveHappened(error) ? "uncertain" : "rejected", error: String(error) });
   }
 }
