@@ -1,24 +1,19 @@
 /** Real processes convert the stores that releases wrote, on nearly full disks. */
 import { mkdtempSync, readdirSync, readFileSync, rmSync, statSync, watch } from "node:fs";
 import { tmpdir } from "node:os";
-import { join, relative } from "node:path";
-import { pathToFileURL } from "node:url";
+import { join } from "node:path";
 import { beforeAll, expect, type TestContext, test } from "vitest";
-import { WorkQueue } from "../../src/client/concurrency/index.ts";
 import { createClient, type EtcdClient } from "../../src/client/index.ts";
-import { prepareBuild, ROOT, SERVER } from "../support/built.ts";
-import { ROOT_USER } from "../support/etcd-contents.ts";
+import { prepareBuild, SERVER } from "../support/built.ts";
 import { freePorts } from "../support/free-ports.ts";
 import { hashesOf } from "../support/hashes.ts";
 import { type Member, ProcessCluster } from "../support/process-cluster.ts";
-import { enableUsers, logIn, replace, withLogins } from "../support/replacing.ts";
-import { holdfastKind, type ServerKind } from "../support/server-process.ts";
+import { replace } from "../support/replacing.ts";
+import { holdfastKind } from "../support/server-process.ts";
 import { SmallFileSystem } from "../support/small-file-system.ts";
-import { SteadyLoad } from "../support/steady-load.ts";
-import { eventually, sleep } from "../support/waiting.ts";
-import { RELEASED_CHECKOUT, RELEASED_MISSING, releasedUtl, startOnFormat2 } from "./checkout.ts";
+import { eventually } from "../support/waiting.ts";
+import { RELEASED_CHECKOUT, RELEASED_MISSING, releasedServer } from "./checkout.ts";
 import { DOCUMENTS } from "./documents.ts";
-import { restoreFlags } from "./member-config.ts";
 import { Members, observed } from "./members.ts";
 import { unpackFiles } from "./packed-files.ts";
 import { sampleOf } from "./samples.ts";
@@ -45,6 +40,13 @@ function smallDisk(context: TestContext): SmallFileSystem {
   return disk ?? context.skip("nothing can be mounted here");
 }
 
+/** Its only member has not started yet. */
+async function clusterOfFormat2(disk: SmallFileSystem): Promise<ProcessCluster> {
+  const dataDir = join(disk.path, "data");
+  unpackFiles(sampleOf("format-2", "c3d26bd7").sample, dataDir);
+  return new ProcessCluster({ kind: CURRENT, names: ["format-2"], dataDirectories: { "format-2": dataDir }, portBase: await freePorts(2) });
+}
+
 function untilLogged(member: Member, text: string): Promise<unknown> {
   return eventually(`${member.name} logs "${text}"`, () => member.process?.output().includes(text), DEADLINE_MS);
 }
@@ -69,10 +71,7 @@ test("a member with a store of format 1 names the disk space that it lacks, and 
 
 test("the sample of format 2 serves and shrinks on a nearly full disk, and then converts through kills", LONG, async (context) => {
   const disk = smallDisk(context);
-  const dataDir = join(disk.path, "data");
-  unpackFiles(sampleOf("format-2", "c3d26bd7").sample, dataDir);
-  const options = { names: ["format-2"], dataDirectories: { "format-2": dataDir }, portBase: await freePorts(2) };
-  await using cluster = new ProcessCluster({ kind: CURRENT, ...options });
+  await using cluster = await clusterOfFormat2(disk);
   const member = cluster.first;
   await using client = createClient({ endpoints: cluster.urls });
   disk.leave(TIGHT_BYTES);
@@ -85,7 +84,7 @@ test("the sample of format 2 serves and shrinks on a nearly full disk, and then 
   const { revision } = await client.put("last", "write");
   await client.compact(revision, { physical: true });
   await client.maintenance.defragment();
-  const segments = join(dataDir, "member/snap/db/format-2");
+  const segments = join(member.spec.dataDir, "member/snap/db/format-2");
   const sizes = readdirSync(segments).map((name) => (name.endsWith(".seg") ? statSync(join(segments, name)).size : 0));
   // Format 2 takes over 300 KB for all documents.
   expect(sizes.reduce((a, b) => a + b)).toBeLessThan(100_000);
@@ -116,71 +115,28 @@ test("the sample of format 2 serves and shrinks on a nearly full disk, and then 
   expect(readFileSync(member.logFile, "utf8")).not.toMatch(/damaged/);
 });
 
-test("a cluster on format 2 with users, a backup and jobs upgrades and rolls back in a conversion, under load", LONG, async (context) => {
-  const checkout = RELEASED_CHECKOUT ?? context.skip(RELEASED_MISSING);
-  const released = holdfastKind(join(checkout, relative(ROOT, SERVER)));
+test("a store whose conversion waits for disk space can be rolled back to the newest release", LONG, async (context) => {
+  const released = releasedServer(RELEASED_CHECKOUT ?? context.skip(RELEASED_MISSING));
   const disk = smallDisk(context);
-  const members = new Members();
-  context.onTestFinished(() => members.close());
-  const backupUrl = pathToFileURL(join(members.directory, "backup")).href;
-  const flags = ["--bcrypt-cost", "4", "--backup-url", backupUrl];
-  const dataDirectories = { n3: join(disk.path, "data") };
-  await using cluster = new ProcessCluster({ kind: released, size: 3, portBase: await freePorts(6), flags, dataDirectories });
-  const [first, second, tight] = cluster.list as [Member, Member, Member];
-  await startOnFormat2(cluster);
-  await enableUsers(cluster);
-  await using client = createClient({ endpoints: cluster.urls, credentials: ROOT_USER });
-  await Promise.all(DOCUMENTS.map(([key, value]) => client.put(key, value)));
-  await using load = await SteadyLoad.start(cluster.urls, ROOT_USER);
-
-  const queue = new WorkQueue(client, "jobs", { onError: () => undefined });
-  const [added, ran] = [new Set<string>(), new Set<string>()];
-  await using worker = queue.work(({ value }) => ran.add(value));
-  const stopAdding = new AbortController();
-  context.onTestFinished(() => stopAdding.abort());
-  const adding = (async () => {
-    for (let n = 0; !stopAdding.signal.aborted; n += 1) {
-      // The outcome of a failed call is unknown.
-      if (await queue.add(String(n), { key: `key ${n % 3}` }).catch(() => undefined)) added.add(String(n));
-      await sleep(100);
-    }
-  })();
-  const switchTo = async (kind: ServerKind, member: Member): Promise<void> => {
-    await withLogins(cluster, replace(cluster, member, kind));
-    await load.more(20);
-    await logIn(cluster);
-    expect(new Set(await hashesOf(cluster)).size).toBe(1);
-  };
-
-  disk.leave(100 << 20);
-  for (const member of cluster.list) await switchTo(CURRENT, member);
-  for (const member of [first, second]) await untilLogged(member, CONVERTED);
-  await untilLogged(tight, WAITS);
+  await using cluster = await clusterOfFormat2(disk);
+  const member = cluster.first;
+  await using client = createClient({ endpoints: cluster.urls });
+  disk.leave(TIGHT_BYTES);
+  await cluster.start(member);
+  await untilLogged(member, WAITS);
   // The member that waits rewrites its segments in format 2, which the release must read too.
-  await load.compact();
-  await logIn(cluster);
-  await cluster.call(tight, "/v3/maintenance/defragment", {});
-  expect(tight.process?.output()).not.toContain(CONVERTED);
-  for (const member of cluster.list) await switchTo(released, member);
-  await switchTo(CURRENT, tight);
-  await untilLogged(tight, WAITS);
+  const kept = DOCUMENTS.filter((_, at) => at % 2 === 0);
+  for (const [key] of DOCUMENTS.filter((document) => !kept.includes(document))) await client.delete(key);
+  await client.compact(await client.revision(), { physical: true });
+  await client.maintenance.defragment();
+  await client.put("last", "write");
+  const hashes = await hashesOf(cluster);
+
+  await replace(cluster, member, released);
+  await untilLogged(member, WAITS);
+  expect([await documentsOf(client), await hashesOf(cluster)]).toEqual([kept, hashes]);
+  await replace(cluster, member, CURRENT);
   disk.free();
-  await untilLogged(tight, CONVERTED);
-
-  stopAdding.abort();
-  await adding;
-  await eventually("all jobs have run", async () => [...added].every((job) => ran.has(job)), DEADLINE_MS);
-  await worker.close();
-  expect(added.size).toBeGreaterThan(10);
-  await load.check();
-  expect(await documentsOf(client)).toEqual(DOCUMENTS);
-  const { revision } = await client.put("last", "write");
-  const contents = async (from: EtcdClient) => (await from.range("", { prefix: true, revision })).kvs;
-  const expected = await contents(client);
-  await cluster.stopAll();
-
-  const dataDir = join(members.directory, "restored");
-  await releasedUtl("backup", "restore", backupUrl, "--bump-revision", "0", ...restoreFlags("restored", dataDir));
-  await using restored = createClient({ endpoints: (await members.start("restored", dataDir)).clientUrls, credentials: ROOT_USER });
-  expect(await contents(restored)).toEqual(expected);
+  await untilLogged(member, CONVERTED);
+  expect([await documentsOf(client), await hashesOf(cluster)]).toEqual([kept, hashes]);
 });

@@ -1,13 +1,12 @@
 /** Permissions are lowered while the members of etcd or of the newest release are replaced. */
-import { join, relative } from "node:path";
 import { expect, test } from "vitest";
-import { prepareBuild, ROOT, SERVER } from "../support/built.ts";
+import { prepareBuild, SERVER } from "../support/built.ts";
 import { ETCD_VERSIONS, ETCD_VERSIONS_MISSING, etcdOf } from "../support/etcd-versions.ts";
 import { freePorts } from "../support/free-ports.ts";
 import { type Member, ProcessCluster } from "../support/process-cluster.ts";
 import { replace } from "../support/replacing.ts";
 import { holdfastKind, type ServerKind } from "../support/server-process.ts";
-import { RELEASED_CHECKOUT, RELEASED_MISSING } from "./checkout.ts";
+import { RELEASED_CHECKOUT, RELEASED_MISSING, releasedServer } from "./checkout.ts";
 
 const TEST_MS = 300_000;
 const KEY = { key: btoa("/cfg") };
@@ -45,7 +44,7 @@ async function lowerWhileReplacing(earlier: ServerKind, returns: boolean): Promi
 
 test("a permission is lowered on all members during an upgrade, and stays so after a rollback", { timeout: TEST_MS }, async (context) => {
   const checkout = RELEASED_CHECKOUT ?? context.skip(RELEASED_MISSING);
-  await lowerWhileReplacing(holdfastKind(join(checkout, relative(ROOT, SERVER))), true);
+  await lowerWhileReplacing(releasedServer(checkout), true);
 });
 
 test.for(ETCD_VERSIONS)(

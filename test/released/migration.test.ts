@@ -1,5 +1,5 @@
 /** Migrations from real etcd that the newest release began are finished under load. */
-import { join, relative } from "node:path";
+import { join } from "node:path";
 import { beforeAll, expect, test } from "vitest";
 import { prepareBuild, ROOT, SERVER } from "../support/built.ts";
 import { ROOT_USER } from "../support/etcd-contents.ts";
@@ -11,7 +11,7 @@ import { Program } from "../support/program.ts";
 import { bringBack, enableUsers, logIn, replace, withLogins } from "../support/replacing.ts";
 import { holdfastKind } from "../support/server-process.ts";
 import { SteadyLoad } from "../support/steady-load.ts";
-import { RELEASED_CHECKOUT, RELEASED_MISSING } from "./checkout.ts";
+import { RELEASED_CHECKOUT, RELEASED_MISSING, releasedServer } from "./checkout.ts";
 
 const TEST_MS = 600_000;
 const CURRENT = holdfastKind(SERVER);
@@ -36,7 +36,7 @@ test.for(ETCD_VERSIONS)(
     const [etcd, checkout] = [etcdOf(version), RELEASED_CHECKOUT];
     if (etcd === undefined) return context.skip(ETCD_VERSIONS_MISSING);
     if (checkout === undefined) return context.skip(RELEASED_MISSING);
-    const released = holdfastKind(join(checkout, relative(ROOT, SERVER)));
+    const released = releasedServer(checkout);
     await using cluster = new ProcessCluster({ kind: etcd, size: 3, portBase: await freePorts(6), flags: ["--bcrypt-cost", "4"] });
     await cluster.startAll();
     await enableUsers(cluster);

@@ -1,6 +1,4 @@
 /** The controls of a queue work beside the newest release's workers, and on its jobs. */
-import { join } from "node:path";
-import { pathToFileURL } from "node:url";
 import { describe, expect, it, type TestContext } from "vitest";
 import { WorkQueue } from "../../src/client/concurrency/index.ts";
 import type { createClient } from "../../src/client/index.ts";
@@ -8,7 +6,7 @@ import { startTestEtcd } from "../../src/testing/index.ts";
 import { hang, listed, obey, quiet } from "../modules/client/job-support.ts";
 import { warningsOf } from "../modules/client/support.ts";
 import { eventually } from "../support/waiting.ts";
-import { RELEASED_CHECKOUT, RELEASED_MISSING } from "./checkout.ts";
+import { RELEASED_CHECKOUT, RELEASED_MISSING, releasedEntry } from "./checkout.ts";
 
 const OPTIONS = { ...quiet, attempts: 1, ttlSeconds: 2 };
 const ordered = { key: "k", ordered: true };
@@ -16,14 +14,15 @@ const ordered = { key: "k", ordered: true };
 /** Each test has its own queue, because a warning is emitted once for each. */
 async function queues(context: TestContext, name: string) {
   const checkout = RELEASED_CHECKOUT ?? context.skip(RELEASED_MISSING);
-  const load = (entry: string): Promise<unknown> => import(pathToFileURL(join(checkout, "dist", entry)).href);
   const etcd = await startTestEtcd({ listen: true });
-  const client = ((await load("client/index.js")) as { createClient: typeof createClient }).createClient({ endpoints: etcd.endpoints });
+  const client = (await releasedEntry<{ createClient: typeof createClient }>(checkout, "client/index.js")).createClient({
+    endpoints: etcd.endpoints,
+  });
   context.onTestFinished(async () => {
     client.close();
     await etcd.close();
   });
-  const released = (await load("client/concurrency/index.js")) as { WorkQueue: typeof WorkQueue };
+  const released = await releasedEntry<{ WorkQueue: typeof WorkQueue }>(checkout, "client/concurrency/index.js");
   const queue = new WorkQueue(etcd.client, name, OPTIONS);
   const reaches = (id: string, state: string | undefined) =>
     eventually(`${id} is ${state}`, async () => (await queue.get(id))?.state === state);

@@ -126,6 +126,9 @@ export interface Samples {
   readonly "aborted-job": [PackedFiles, DataHolds];
   /** Only 0.8.0, the last release that writes this format. Its keys are those of `documents.ts`. */
   readonly "format-2": [PackedFiles, StoreHolds];
+  // From 0.9.0 on.
+  /** `data` with limits and the collection of `people.ts`, and its continuous `backup`. */
+  readonly tenant: [PackedFiles, DataHolds];
 }
 
 export type SampleName = keyof Samples;

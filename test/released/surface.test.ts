@@ -20,11 +20,11 @@ import { commandsOf, typed } from "./surface/tool-commands.ts";
 
 const UNIMPLEMENTED = 12;
 /** The changelog lists each of them. */
-const REMOVED_COMMANDS = ["downgrade-store"];
-const CHANGED_DEFAULTS = { "backup-restore": "", cors: "", "host-whitelist": "" };
+const REMOVED_SETTINGS = ["upgrade-store"];
 
 describe("the server's settings of the newest release", () => {
-  const released = settings();
+  const { settings: all, formerFlags } = settings();
+  const released = all.filter(({ flag }) => !REMOVED_SETTINGS.includes(flag));
   /** What a member is started with, under the setting's own name; or what was said instead. */
   const taken = async ({ flag, key }: ReleasedSetting, given: Given): Promise<unknown> => {
     const { config, said } = await runServerCommand(runCli, given);
@@ -32,8 +32,8 @@ describe("the server's settings of the newest release", () => {
   };
 
   it("are taken as flags, variables and in a file", async () => {
-    expect(released.settings.length).toBeGreaterThan(100);
-    for (const setting of released.settings) {
+    expect(released.length).toBeGreaterThan(100);
+    for (const setting of released) {
       const { flag, value, words, file } = setting;
       expect([flag, await taken(setting, { words })]).toEqual([flag, value]);
       const variables = words.map((word) => {
@@ -53,13 +53,13 @@ describe("the server's settings of the newest release", () => {
   it("have the same defaults", async () => {
     const { said } = await runServerCommand(runCli, { words: ["--help"] });
     const defaults = Object.fromEntries([...said.matchAll(/^ {2}--(\S+) '(.*)'$/gm)].map(([, flag, text]) => [flag, text]));
-    const before = Object.fromEntries(released.settings.map(({ flag, shownDefault }) => [flag, shownDefault]));
-    expect(defaults).toMatchObject({ ...before, ...CHANGED_DEFAULTS });
+    const before = Object.fromEntries(released.map(({ flag, shownDefault }) => [flag, shownDefault]));
+    expect(defaults).toMatchObject(before);
   });
 
   it("are accepted under their old names", async () => {
     const refused: string[] = [];
-    for (const word of released.formerFlags) {
+    for (const word of formerFlags) {
       if ((await runServerCommand(runCli, { words: [word] })).config === undefined) refused.push(word);
     }
     expect(refused).toEqual([]);
@@ -73,7 +73,7 @@ describe("the tools of the newest release", () => {
   ];
 
   it.each(each)("%s has its commands, and they take their flags", async (name, tool) => {
-    const released = tools()[name].filter(({ names }) => !REMOVED_COMMANDS.includes(names.join(" ")));
+    const released = tools()[name];
     const present = new Map(commandsOf(tool).map(({ names, flags }) => [names.join(" "), flags]));
     const everywhere = released[0]?.flags ?? [];
     expect(released.length).toBeGreaterThan(10);

@@ -53,7 +53,6 @@ const CI: Steps = {
   "damaged-files": { run: "sweep --files 5", seconds: 10, countsAsOne: true },
   chaos: { run: "chaos --only leader-killed-snapshot,all-killed,leader-paused,partitions,disk-full,slow-reads --seed 1", seconds: 124 },
   "rolling-upgrade": { run: "chaos --only rolling-upgrade --seed 2", seconds: 110, needs: ["the last release"] },
-  "rolling-conversion": { run: "chaos --only rolling-conversion --seed 2", seconds: 70, needs: ["the last release"] },
   backup: { run: "suite backup --seconds 10 --points 5", seconds: 15 },
   diff: { run: `${DIFF} --requests 1000 --seed 1`, seconds: 15, needs: ["etcd"], countsAsOne: true },
   release: { run: "release executable package image deploy bundle", seconds: 170 },

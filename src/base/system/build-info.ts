@@ -5,7 +5,7 @@ import { installedFile } from "./installed.ts";
 export const HOLDFAST_VERSION = "0.9.0";
 
 /** The oldest release that a cluster may run beside this one. Stored data of every release opens. */
-export const OLDEST_PEER_RELEASE = "0.8.0";
+export const OLDEST_PEER_RELEASE = "0.9.0";
 
 /** Only release builds know their commit. */
 export function buildCommit(): string | undefined {

@@ -1,11 +1,11 @@
 /** A rolling upgrade from the newest release under load, and the rollback. */
 import { existsSync } from "node:fs";
 import { join } from "node:path";
-import { RELEASED_CHECKOUT, RELEASED_MISSING, startOnFormat2 } from "../../released/checkout.ts";
+import { RELEASED_CHECKOUT, RELEASED_MISSING, releasedServer } from "../../released/checkout.ts";
 import { NEWEST_RELEASE } from "../../released/releases.ts";
 import type { Member, ProcessCluster } from "../../support/process-cluster.ts";
 import { prose } from "../../support/segment-machine.ts";
-import { holdfastKind, type ServerKind } from "../../support/server-process.ts";
+import type { ServerKind } from "../../support/server-process.ts";
 import { eventually } from "../../support/waiting.ts";
 import { isLinearizable, now } from "../history.ts";
 import type { LeaseLoad } from "../lease-load.ts";
@@ -21,13 +21,12 @@ const SNAPSHOT_WRITES = 400;
 const DEADLINE_MS = 60_000;
 /** Enough for a segment's dictionary. */
 const DOCUMENTS = { count: 60, bytes: 8000 };
-const CONVERTED = "converted the store to format 3";
 
 export function releasedKind(): ServerKind {
   if (RELEASED_CHECKOUT === undefined) throw new ScenarioSkipped(RELEASED_MISSING);
   const server = join(RELEASED_CHECKOUT, "dist/cli/holdfast.cjs");
   if (!existsSync(server)) throw new Error(`there is no ${server}: run "npm ci" in ${RELEASED_CHECKOUT}`);
-  return holdfastKind(server);
+  return releasedServer(RELEASED_CHECKOUT);
 }
 
 class MixedCluster {
@@ -60,13 +59,13 @@ class MixedCluster {
   }
 
   /** Restarts one member on its data with the other version. */
-  async switchVersion(member: Member, kind: ServerKind, flags: readonly string[] = []): Promise<void> {
+  async switchVersion(member: Member, kind: ServerKind): Promise<void> {
     await this.#putDocuments();
     // Data must open after a crash of the other version, too.
     if (this.#stage.random.chance({ of: 1, outOf: 3 })) await this.#cluster.kill(member);
     else this.#stage.require(await this.#cluster.stop(member), `${member.name} did not shut down gracefully`);
     member.kind = kind;
-    this.#cluster.launch(member, flags);
+    this.#cluster.launch(member);
     await this.#cluster.untilServing();
     this.#stage.note(`members: ${this.#cluster.list.map((one) => this.#version(one)).join(", ")}`);
     await this.#everyMemberServes();
@@ -153,11 +152,6 @@ class MixedCluster {
   }
 }
 
-/** A member that lags may instead receive a snapshot, which it stores in format 3. */
-function isConverted(log: string): boolean {
-  return log.includes(CONVERTED) || log.includes(RECEIVED_SNAPSHOT);
-}
-
 export const UPGRADE_SCENARIOS: readonly Scenario[] = [
   {
     name: "rolling-upgrade",
@@ -177,22 +171,6 @@ export const UPGRADE_SCENARIOS: readonly Scenario[] = [
           if (exercises-- > 0) await mixed.exercise();
         }
       }
-      await mixed.judge();
-    },
-  },
-  {
-    name: "rolling-conversion",
-    about: `three members of ${NEWEST_RELEASE} on store format 2 are upgraded under load, convert their stores, and are rolled back`,
-    quick: false,
-    async run(stage) {
-      const cluster = stage.cluster(3, { kind: releasedKind(), flags: FLAGS, proxies: true });
-      await startOnFormat2(cluster);
-      const mixed = new MixedCluster(stage, cluster);
-      for (const member of cluster.list) {
-        await mixed.switchVersion(member, stage.kind, member === cluster.first ? ["--upgrade-store"] : []);
-        await eventually(`${member.name} converts its store`, () => isConverted(member.process?.output() ?? ""), DEADLINE_MS);
-      }
-      for (const member of cluster.list) await mixed.switchVersion(member, cluster.kind);
       await mixed.judge();
     },
   },

@@ -50,9 +50,10 @@ export async function makeRestoredTimeline(released: Released, directory: string
   await first.close();
   const name = /^timeline (\S+)/.exec(released.run("etcdutl", "backup", "list", backupUrl))?.[1] as string;
 
+  // The restored member has the same peer URL, so that its timeline replaces the first.
   const dataDir = `${directory}-second`;
-  released.run("etcdutl", "backup", "restore", backupUrl, "--to-revision", `${point.revision}`, ...restoreFlags("second", dataDir));
-  const second = await released.start("second", dataDir, released.network(), { backupUrl });
+  released.run("etcdutl", "backup", "restore", backupUrl, "--to-revision", `${point.revision}`, ...restoreFlags("first", dataDir));
+  const second = await released.start("first", dataDir, released.network(), { backupUrl });
   await second.ready;
   for (const value of ["3", "4"]) await untilUploaded(await second.client.put("only in the newer", value));
   await second.close();
@@ -66,7 +67,7 @@ async function leased(client: EtcdClient, ttlSeconds: number): Promise<{ lease: 
   return { lease: (await client.leases.grant({ ttlSeconds })).id };
 }
 
-function uploadWaiter(released: Released, backupUrl: string): (write: { readonly revision: number }) => Promise<boolean> {
+export function uploadWaiter(released: Released, backupUrl: string): (write: { readonly revision: number }) => Promise<boolean> {
   return ({ revision }) =>
     eventually(`revision ${revision} is uploaded`, () => released.run("etcdutl", "backup", "list", backupUrl).includes(` to ${revision},`));
 }

@@ -38,6 +38,7 @@ import type { Released } from "./released.ts";
 import { makeReplicas, makeSingleMachine } from "./replicas.ts";
 import { makeMemberWithSavedFiles } from "./saved-files.ts";
 import { makeSecuredMember } from "./secret.ts";
+import { makeTenant } from "./tenant.ts";
 import { makeThreeMembers, type StreamedState, THREE } from "./three-members.ts";
 
 const PASSWORD = "root-pw";
@@ -62,6 +63,7 @@ export async function makeData(released: Released, scratch: string): Promise<voi
   write("ordered-jobs", ...(await makeOrderedJobs(released, place("ordered-jobs"))));
   write("aborted-job", ...(await makeAbortedJob(released, place("aborted-job"))));
   write("format-3", ...(await makeStoreOfFormat3(released, place("format-3"))));
+  write("tenant", ...(await makeTenant(released, place("tenant"))));
   write("in-sync", ...(await makeInSyncService(released, place("in-sync"))));
 
   const oldestTime = await makeMemberWithSavedFiles(released, place("indexed"));

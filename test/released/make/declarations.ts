@@ -33,8 +33,8 @@ export const ENTRIES = {
 export type EntryName = keyof typeof ENTRIES;
 const NAMES = Object.keys(ENTRIES) as EntryName[];
 
-/** The functions beside them make their instances. */
-const MADE = new Set(["TestCluster", "TestEtcd"]);
+/** Only the package makes their instances. */
+const MADE = new Set(["AuthClient", "ClusterClient", "EtcdClient", "Lease", "MaintenanceClient", "TestCluster", "TestEtcd"]);
 
 const head = (release: string): string => `/**
  * The types that commit ${release} exports, and their comparison with today's. make/main.ts writes
@@ -80,6 +80,7 @@ export async function makeDeclarations(
     return [
       head(release),
       'import type { FastifyPluginAsync, FastifyReply, FastifyRequest } from "fastify";',
+      'import type { Registry } from "prom-client";',
       ...imports,
       "",
       "type Nothing<Missing extends never> = Missing;",

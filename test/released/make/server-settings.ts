@@ -127,16 +127,17 @@ function fileOf(values: Values, embed: typeof Embed): string | undefined {
       at[part] ??= {};
       at = at[part] as Record<string, unknown>;
     }
-    at[key] = fileValue(spec, text);
+    at[key] = fileValue(flag, spec, text);
   }
   return JSON.stringify(root);
 }
 
-function fileValue(spec: SettingSpec, text: string): unknown {
+function fileValue(flag: string, spec: SettingSpec, text: string): unknown {
   if (spec.kind === "switch") return text === "true";
   if (spec.kind === "integer") return Number(text);
   if (spec.kind === "duration") return Number(text.replace("s", "")) * 1e9;
-  if (spec.kind === "list" && !(spec.unique === true && spec.default.includes("*"))) return text.split(",");
+  // In etcd's file, this one list is text.
+  if (spec.kind === "list" && flag !== "host-whitelist") return text.split(",");
   return text;
 }
 

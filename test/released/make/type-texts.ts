@@ -158,7 +158,9 @@ export class TypeTexts {
   #face(name: string, typeParameters: readonly TypeParameterDeclaration[] | undefined, above: string, members: string): string {
     const uses = `${above} ${members}`;
     const unused = typeParameters?.map((one) => one.name.getText()).filter((one) => !new RegExp(`\\b${one}\\b`).test(uses)) ?? [];
-    const parameters = this.parametersOf(typeParameters, true).replace(/\b\w+\b/g, (word) => (unused.includes(word) ? `_${word}` : word));
+    // A class may have `const` type parameters, but an interface may not.
+    const declared = this.parametersOf(typeParameters, true).replace(/\bconst /g, "");
+    const parameters = declared.replace(/\b\w+\b/g, (word) => (unused.includes(word) ? `_${word}` : word));
     if (members === "") return `export type ${name}${parameters} = ${above === "" ? "object" : above.replace(" extends ", "")};`;
     return `export interface ${name}${parameters}${above} {\n${members}\n}`;
   }

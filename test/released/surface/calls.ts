@@ -54,6 +54,7 @@ export const STEPS: readonly Step[] = [
       ],
     },
   },
+  { path: "/v3/holdfast/usage", body: { prefix: a, limit: "5" } },
   { path: "/v3/watch", body: { create_request: { key: a, start_revision: "2", prev_kv: true, filters: ["NODELETE"] } } },
   { path: "/v3/kv/deleterange", body: { key: a, prev_kv: true } },
   { path: "/v3/kv/compaction", body: { revision: "3", physical: true } },

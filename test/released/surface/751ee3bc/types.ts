@@ -1,9 +1,10 @@
 /**
- * The types that commit c3d26bd7 exports, and their comparison with today's. make/main.ts writes
+ * The types that commit 751ee3bc exports, and their comparison with today's. make/main.ts writes
  * this file. A compiler error here is a break for users. Edit the file only for a break that the
  * changelog lists, or for a name that the release's manual does not show.
  */
 import type { FastifyPluginAsync, FastifyReply, FastifyRequest } from "fastify";
+import type { Registry } from "prom-client";
 import * as concurrency from "../../../../src/client/concurrency/index.ts";
 import * as grpc from "../../../../src/client/grpc/index.ts";
 import * as client from "../../../../src/client/index.ts";
@@ -96,6 +97,8 @@ export type ClientErrorReason =
   | "too-many-clients"
   | "already-queued"
   | "stm-conflict"
+  | "duplicate"
+  | "index-not-ready"
   | "unknown-rpc-error";
 export interface ClientErrorMembers extends EtcdErrorMembers {
   readonly reason: string;
@@ -133,7 +136,8 @@ export interface StandardSchema<Input = unknown, Output = Input> {
       | undefined;
   };
 }
-export type KeyPart = string | number | bigint | boolean | Date;
+// The changelog lists it: this type has become wider.
+export type KeyPart = client.KeyPart;
 export interface KeyPath {
   (...parts: readonly KeyPart[]): string;
   readonly prefix: (...parts: readonly KeyPart[]) => string;
@@ -408,7 +412,6 @@ export interface SettingInputs {
   readonly allowPlaintext?: "all" | "clients" | "none" | undefined;
   readonly insecure?: boolean | undefined;
   readonly memoryLimitBytes?: number | undefined;
-  readonly upgradeStore?: boolean | undefined;
   readonly valueCacheBytes?: number | undefined;
   readonly console?: "auto" | "off" | "on" | "read-only" | undefined;
   readonly rangeCacheBytes?: number | undefined;
@@ -468,12 +471,8 @@ export interface Disk {
   readonly syncDirectory: (path: string) => Promise<void>;
   readonly exists: (path: string) => Promise<boolean>;
   readonly fileId?: (path: string) => Promise<string>;
-  readonly freeBytes?: (path: string) => Promise<number>;
-}
-export interface PasswordHasher {
-  readonly hash: (password: string, salt: string, signal?: AbortSignal) => Promise<string>;
-  readonly verify: (password: string, hash: string, signal?: AbortSignal) => Promise<boolean>;
-  readonly close: () => Promise<void>;
+  readonly freeBytes?: (path: string) => Promise<number | undefined>;
+  readonly totalBytes?: (path: string) => Promise<number | undefined>;
 }
 export interface EtcdConfig extends SettingInputs {
   readonly inMemory?: boolean | undefined;
@@ -482,9 +481,6 @@ export interface EtcdConfig extends SettingInputs {
   readonly clock?: Clock | undefined;
   readonly random?: Random | undefined;
   readonly disk?: Disk | undefined;
-  readonly transport?: Anything | (() => Anything) | undefined;
-  readonly defer?: ((fn: () => void) => void) | undefined;
-  readonly passwords?: PasswordHasher | undefined;
 }
 export type DecidedSetting =
   | "initialCluster"
@@ -544,20 +540,8 @@ export interface RangeRequest {
   readonly minCreateRevision: number;
   readonly maxCreateRevision: number;
 }
-export interface LightEnding {
-  readonly aborted: boolean;
-  readonly reason: unknown;
-  readonly listen: (fn: () => void) => void;
-  readonly unlisten: (fn: () => void) => void;
-}
-export interface Carried {
-  readonly awaitClient: (evict: (() => void) | undefined) => void;
-  readonly progressed: () => void;
-  readonly release: () => void;
-}
 export interface CallContext {
   readonly signal?: AbortSignal | undefined;
-  readonly ending?: LightEnding | undefined;
   readonly deadlineMs?: number | undefined;
   readonly onWaited?: (milliseconds: number) => void;
   readonly token?: string | undefined;
@@ -565,7 +549,6 @@ export interface CallContext {
   readonly actingUser?: () => string;
   readonly requireLeader?: boolean | undefined;
   readonly clientApiVersion?: string | undefined;
-  readonly carry?: (bytes: Carried) => void;
 }
 export interface ResponseHeader {
   readonly clusterId: bigint;
@@ -1094,8 +1077,34 @@ export type ReportRequest = object;
 export interface ReportResponse {
   readonly json: string;
 }
+export interface UsageRequest {
+  // A new field. The manual does not show this service.
+  limitsOnly: boolean;
+  readonly prefix: Uint8Array;
+  readonly limit: number;
+  readonly serializable: boolean;
+}
+export interface Usage {
+  readonly key: Uint8Array;
+  readonly keys: number;
+  readonly currentBytes: number;
+  readonly historyBytes: number;
+  readonly limitBytes: number;
+  readonly limitKeys: number;
+}
+export interface UsageResponse {
+  readonly revision: number;
+  readonly total: Usage | undefined;
+  readonly folders: Usage[];
+  readonly folderCount: number;
+  readonly loose: Usage | undefined;
+  readonly keys: Usage[];
+  readonly limits: Usage[];
+  readonly partial: boolean;
+}
 export interface DiagnosticsService {
   readonly report: (request: ReportRequest, context: CallContext) => Promise<ReportResponse>;
+  readonly usage: (request: UsageRequest, context: CallContext) => Promise<UsageResponse>;
 }
 export interface HealthService {
   readonly alarms: () => readonly {
@@ -1125,6 +1134,10 @@ export interface Services {
   readonly diagnostics: DiagnosticsService;
   readonly health: HealthService;
 }
+export interface MemberMetrics {
+  readonly text: () => Promise<string>;
+  readonly registry: Registry;
+}
 export interface EtcdServer {
   readonly name: string;
   readonly id: string;
@@ -1140,8 +1153,7 @@ export interface EtcdServer {
   readonly services: Services;
   readonly clientUrls: readonly string[];
   readonly peerUrls: readonly string[];
-  readonly metrics: Anything;
-  readonly server: Anything;
+  readonly metrics: MemberMetrics;
   readonly close: () => Promise<void>;
   readonly [Symbol.asyncDispose]: () => Promise<void>;
 }
@@ -1348,29 +1360,147 @@ export interface CompactedErrorMembers extends RpcErrorMembers {
   readonly requested: number;
   readonly compacted: number;
 }
-export interface KeyChoice extends KeySelection {
-  readonly key: string | Uint8Array;
+export type Schemas = Readonly<Record<string, StandardSchema>>;
+export type OutputOf<Schema extends StandardSchema> = NonNullable<Schema["~standard"]["types"]>["output"];
+export type KeyOf<S extends Schemas> = keyof S & string;
+export type AnyOutput<S extends Schemas> = OutputOf<S[KeyOf<S>]>;
+export type InputOf<Schema extends StandardSchema> = NonNullable<Schema["~standard"]["types"]>["input"];
+export interface ResponseHeader2 {
+  readonly clusterId: bigint;
+  readonly memberId: bigint;
+  readonly revision: number;
+  readonly raftTerm: number;
 }
-export interface KeyRange {
-  readonly key: Uint8Array;
-  readonly rangeEnd: Uint8Array;
+export interface PutResult<V = string, K = string> {
+  readonly revision: number;
+  readonly previous: KeyValue2<V, K> | undefined;
+  readonly header: ResponseHeader2;
 }
-export interface Embedding {
-  readonly memberId: () => string;
-  readonly failed: Promise<holdfast.EtcdError>;
-  readonly store?: unknown;
-  readonly process: string;
-  readonly mayBeAnotherLiveProcess: (name: string) => boolean;
+export interface ViewOptions<K = string> extends KeySelection<K> {
+  readonly onUndecodable?: ((error: holdfast.EtcdError) => void) | undefined;
+  readonly requireLeader?: boolean | undefined;
+  readonly signal?: AbortSignal | undefined;
 }
-export interface Shared {
-  readonly caller: Anything;
-  readonly hub: Anything;
-  readonly ttlWriter: Anything;
-  readonly embedding: Embedding | undefined;
-  readonly store: () => unknown;
-  readonly failure: Anything;
+export interface TypedKeysView<S extends Schemas> extends Omit<holdfast.View<AnyOutput<S>>, "get"> {
+  readonly get: <Key extends KeyOf<S>>(key: Key) => KeyValue2<OutputOf<S[Key]>> | undefined;
+}
+export interface TypedKeysClient<S extends Schemas>
+  extends Omit<
+    holdfast.EtcdClient<AnyOutput<S>>,
+    "get" | "put" | "view" | "getMany" | "namespace" | "withKeys" | "withTextKeys" | "encodeValue" | "decodeValue"
+  > {
+  readonly get: <Key extends KeyOf<S>>(key: Key, options?: GetOptions) => Promise<KeyValue2<OutputOf<S[Key]>> | undefined>;
+  readonly put: <Key extends KeyOf<S>>(key: Key, value: InputOf<S[Key]>, options?: PutOptions) => Promise<PutResult<AnyOutput<S>, string>>;
+  readonly view: (key?: string, options?: ViewOptions) => TypedKeysView<S>;
+  readonly getMany: <const Keys extends readonly KeyOf<S>[]>(
+    keys: Keys,
+    options?: GetOptions,
+  ) => Promise<{
+    -readonly [I in keyof Keys]: KeyValue2<OutputOf<S[Keys[I]]>> | undefined;
+  }>;
+}
+export interface RangeResult<V = string, K = string> {
+  readonly kvs: readonly KeyValue2<V, K>[];
+  readonly count: number;
+  readonly more: boolean;
+  readonly revision: number;
+  readonly header: ResponseHeader2;
+}
+export type KeyInfo<K = string> = Omit<KeyValue2<unknown, K>, "value" | "lease">;
+export interface KeysResult<K = string> extends Omit<RangeResult<unknown, K>, "kvs"> {
+  readonly keys: readonly KeyInfo<K>[];
+}
+export interface PageOptions<K = string> extends CallOptions, KeySelection<K> {
+  readonly pageSize?: number | undefined;
+  readonly revision?: number | undefined;
+  readonly serializable?: boolean | undefined;
+  readonly descending?: boolean | undefined;
+}
+export interface CursorOptions<K = string> extends CallOptions, KeySelection<K> {
+  readonly from?: KeyInput<K> | undefined;
+  readonly before?: KeyInput<K> | undefined;
+  readonly limit?: number | undefined;
+  readonly descending?: boolean | undefined;
+  readonly cursor?: string | null | undefined;
+  readonly serializable?: boolean | undefined;
+}
+export interface Page<V = string, K = string> {
+  readonly kvs: readonly KeyValue2<V, K>[];
+  readonly next: string | undefined;
+  readonly previous: string | undefined;
+  readonly revision: number;
+}
+export interface DeleteResult<V = string, K = string> {
+  readonly deleted: number;
+  readonly previous: readonly KeyValue2<V, K>[];
+  readonly revision: number;
+  readonly header: ResponseHeader2;
+}
+export interface WatchOptions<K = string> extends KeySelection<K> {
+  readonly fromRevision?: number | undefined;
+  readonly previous?: boolean | undefined;
+  readonly only?: "puts" | "deletes" | undefined;
+  readonly progress?: boolean | undefined;
+  readonly requireLeader?: boolean | undefined;
+  readonly bufferedEventsMax?: number | undefined;
+  readonly signal?: AbortSignal | undefined;
+}
+export interface DeletedPair<V = string, K = string> {
+  readonly kv: KeyValue2<V, K>;
+  readonly revision: number;
+}
+export interface GrantOptions extends CallOptions {
+  readonly ttlSeconds: number;
+  readonly id?: bigint | undefined;
+}
+export interface LeaseOptions extends GrantOptions {
+  readonly keepAlive?: boolean | undefined;
+}
+export interface EtcdClientMembers<V = string, K = string> {
+  readonly leases: client.LeaseClient<K>;
   readonly cluster: client.ClusterClient;
   readonly maintenance: client.MaintenanceClient;
+  readonly auth: client.AuthClient;
+  readonly namespace: ((prefix: string | Uint8Array) => holdfast.EtcdClient<V, K>) &
+    (<S extends Schemas>(prefix: string | Uint8Array, schemas: S) => TypedKeysClient<S>);
+  readonly withValues: <Other>(codec: Codec<Other>) => holdfast.EtcdClient<Other, K>;
+  readonly withKeys: <Other>(codec: Codec<Other>) => holdfast.EtcdClient<V, Other>;
+  readonly raw: () => holdfast.EtcdClient<Uint8Array, Uint8Array>;
+  readonly text: () => holdfast.EtcdClient<string, string>;
+  readonly withTextKeys: () => holdfast.EtcdClient<V, string>;
+  readonly encodeKey: (key: KeyInput<K>) => Uint8Array;
+  readonly encodeValue: (value: ValueInput<V>) => Uint8Array;
+  readonly decodeValue: (stored: Uint8Array) => V;
+  readonly get: (key: KeyInput<K>, options?: GetOptions) => Promise<KeyValue2<V, K> | undefined>;
+  readonly getMany: (keys: readonly KeyInput<K>[], options?: GetOptions) => Promise<(KeyValue2<V, K> | undefined)[]>;
+  readonly range: (key: KeyInput<K>, options?: RangeOptions<K>) => Promise<RangeResult<V, K>>;
+  readonly keys: (key: KeyInput<K>, options?: RangeOptions<K>) => Promise<KeysResult<K>>;
+  readonly count: (key: KeyInput<K>, options?: RangeOptions<K>) => Promise<number>;
+  readonly pages: (key: KeyInput<K>, options?: PageOptions<K>) => AsyncGenerator<RangeResult<V, K>, void, undefined>;
+  readonly entries: (key: KeyInput<K>, options?: PageOptions<K>) => AsyncGenerator<KeyValue2<V, K>, void, undefined>;
+  readonly page: (key: KeyInput<K>, options?: CursorOptions<K>) => Promise<Page<V, K>>;
+  readonly put: (key: KeyInput<K>, value: ValueInput<V>, options?: PutOptions) => Promise<PutResult<V, K>>;
+  readonly touch: (key: KeyInput<K>, options?: CallOptions & Pick<PutOptions, "lease" | "ttlSeconds">) => Promise<PutResult<V, K>>;
+  readonly delete: (key: KeyInput<K>, options?: DeleteOptions<K>) => Promise<DeleteResult<V, K>>;
+  readonly txn: () => client.TxnBuilder<V, K>;
+  readonly compact: (
+    revision: number,
+    options?: CallOptions & {
+      readonly physical?: boolean;
+    },
+  ) => Promise<void>;
+  readonly revision: (options?: CallOptions) => Promise<number>;
+  readonly watch: (key: KeyInput<K>, options?: WatchOptions<K>) => holdfast.Watcher<V, K>;
+  readonly history: (key: KeyInput<K>, options?: CallOptions) => Promise<WatchEvent<V, K>[]>;
+  readonly deleted: (prefix?: KeyInput<K>, options?: CallOptions) => Promise<DeletedPair<V, K>[]>;
+  readonly view: (key?: KeyInput<K>, options?: ViewOptions<K>) => holdfast.View<V, K>;
+  readonly lease: (options: LeaseOptions) => Promise<client.Lease>;
+  readonly endpoints: readonly string[];
+  readonly clock: Clock;
+  readonly closed: boolean;
+  readonly onClose: (listener: () => void) => () => void;
+  readonly close: () => void;
+  readonly [Symbol.asyncDispose]: () => Promise<void>;
 }
 export type BadAnswerErrorMembers = ClientErrorMembers;
 export type ClosedErrorMembers = ClientErrorMembers;
@@ -1499,6 +1629,33 @@ export interface Transport {
   readonly local: boolean;
   readonly connect: (endpoint: string, tls?: TlsOptions) => Channel;
 }
+export interface TimeToLive<K = string> {
+  readonly ttlSeconds: number;
+  readonly grantedTtlSeconds: number;
+  readonly keys: readonly K[];
+}
+export interface LeaseClientMembers<K> {
+  readonly open: (options: LeaseOptions) => Promise<client.Lease>;
+  readonly adopt: (lease: LeaseInput, options?: CallOptions) => Promise<client.Lease>;
+  readonly grant: (options: GrantOptions) => Promise<{
+    readonly id: bigint;
+    readonly ttlSeconds: number;
+  }>;
+  readonly revoke: (lease: LeaseInput, options?: CallOptions) => Promise<void>;
+  readonly keepAliveOnce: (lease: LeaseInput, options?: CallOptions) => Promise<number>;
+  readonly timeToLive: (
+    lease: LeaseInput,
+    options?: CallOptions & {
+      readonly keys?: boolean;
+    },
+  ) => Promise<TimeToLive<K> | undefined>;
+  readonly list: (options?: CallOptions) => Promise<readonly bigint[]>;
+}
+export type LeaseEnd = "unconfirmed" | "expired" | "closed";
+export interface LeaseLostErrorMembers extends ClientErrorMembers {
+  readonly lease: bigint;
+  readonly end: string;
+}
 export interface LocalServices {
   readonly kv: object;
   readonly lease: object;
@@ -1517,11 +1674,6 @@ export interface LocalMember {
   readonly services: () => LocalServices;
   readonly explain?: ((error: unknown) => never) | undefined;
 }
-export type LeaseEnd = "unconfirmed" | "expired" | "closed";
-export interface LeaseLostErrorMembers extends ClientErrorMembers {
-  readonly lease: bigint;
-  readonly end: string;
-}
 export interface LocalClientOptions {
   readonly members: readonly LocalMember[];
   readonly clock?: Clock | undefined;
@@ -1532,19 +1684,39 @@ export interface CertificateErrorMembers extends ClientErrorMembers {
   readonly endpoint: string;
   readonly refusedBy: "client" | "server";
 }
-export interface ViewOptions<K = string> extends KeySelection<K> {
-  readonly onUndecodable?: ((error: holdfast.EtcdError) => void) | undefined;
-  readonly requireLeader?: boolean | undefined;
-  readonly signal?: AbortSignal | undefined;
+export interface ViewChange<V = string, K = string> {
+  readonly events: readonly WatchEvent<V, K>[];
+  readonly revision: number;
+  readonly resynchronized: boolean;
 }
-export interface WatchOptions<K = string> extends KeySelection<K> {
-  readonly fromRevision?: number | undefined;
-  readonly previous?: boolean | undefined;
-  readonly only?: "puts" | "deletes" | undefined;
-  readonly progress?: boolean | undefined;
-  readonly requireLeader?: boolean | undefined;
-  readonly bufferedEventsMax?: number | undefined;
-  readonly signal?: AbortSignal | undefined;
+export interface ViewMembers<V = string, K = string> {
+  readonly ready: Promise<void>;
+  readonly ended: Promise<holdfast.EtcdError>;
+  readonly revision: number;
+  readonly size: number;
+  readonly open: boolean;
+  readonly get: (key: KeyInput<K>) => KeyValue2<V, K> | undefined;
+  readonly has: (key: KeyInput<K>) => boolean;
+  readonly list: () => readonly KeyValue2<V, K>[];
+  readonly [Symbol.iterator]: () => IterableIterator<KeyValue2<V, K>>;
+  readonly atLeast: (revision: number, options?: Pick<CallOptions, "signal" | "timeoutMs">) => Promise<this>;
+  readonly until: <T>(condition: (view: this) => T | undefined, options?: Pick<CallOptions, "signal" | "timeoutMs">) => Promise<T>;
+  readonly untilTrue: (
+    condition: (view: this) => boolean | undefined,
+    options?: Pick<CallOptions, "signal" | "timeoutMs">,
+  ) => Promise<void>;
+  readonly onChange: (listener: (change: ViewChange<V, K>) => void) => () => void;
+  readonly close: () => void;
+  readonly [Symbol.asyncDispose]: () => Promise<void>;
+}
+export interface WatcherMembers<V = string, K = string> {
+  readonly ready: Promise<number>;
+  readonly position: number;
+  readonly next: () => Promise<IteratorResult<WatchBatch<V, K>, undefined>>;
+  readonly return: () => Promise<IteratorResult<WatchBatch<V, K>, undefined>>;
+  readonly close: () => void;
+  readonly [Symbol.asyncIterator]: () => this;
+  readonly [Symbol.asyncDispose]: () => Promise<void>;
 }
 export interface ConnectOptions {
   readonly endpoints: readonly string[];
@@ -1656,10 +1828,9 @@ export interface ClientExports {
     ): UndecodableErrorMembers;
   };
   readonly httpJson: (options?: HttpJsonOptions) => Transport;
-  readonly inProcess: (members: readonly LocalMember[]) => Transport;
   readonly keyPath: KeyPath;
   readonly Lease: { readonly prototype: unknown };
-  readonly LeaseClient: { readonly prototype: unknown };
+  readonly LeaseClient: { readonly prototype: unknown; new <K>(): LeaseClientMembers<K> };
   readonly LeaseLostError: {
     readonly prototype: unknown;
     new (
@@ -1709,105 +1880,40 @@ export interface ClientExports {
       readonly else?: F;
     }) => TxnOp<S, F>;
   };
-  readonly View: { readonly prototype: unknown };
-  readonly Watcher: { readonly prototype: unknown };
+  readonly View: { readonly prototype: unknown; new <V = string, K = string>(): ViewMembers<V, K> };
+  readonly Watcher: { readonly prototype: unknown; new <V = string, K = string>(): WatcherMembers<V, K> };
   readonly createClient: (options: ConnectOptions) => holdfast.EtcdClient;
+}
+export interface PrefixLimit {
+  readonly bytes?: number | undefined;
+  readonly keys?: number | undefined;
+}
+export interface KeyChoice extends KeySelection {
+  readonly key: string | Uint8Array;
 }
 export interface MemberCallOptions extends CallOptions {
   readonly endpoint?: string | undefined;
 }
-export interface CursorOptions<K = string> extends CallOptions, KeySelection<K> {
+export interface UsageOptions extends MemberCallOptions {
   readonly limit?: number | undefined;
-  readonly descending?: boolean | undefined;
-  readonly cursor?: string | null | undefined;
   readonly serializable?: boolean | undefined;
 }
-export interface Page<V = string, K = string> {
-  readonly kvs: readonly KeyValue2<V, K>[];
-  readonly next: string | undefined;
-  readonly previous: string | undefined;
+export interface Usage2 {
+  readonly key: string;
+  readonly keys: number;
+  readonly currentBytes: number;
+  readonly historyBytes: number;
+  readonly limit?: PrefixLimit;
+}
+export interface UsageReport {
   readonly revision: number;
-}
-export interface DeletedPair<V = string, K = string> {
-  readonly kv: KeyValue2<V, K>;
-  readonly revision: number;
-}
-export interface GrantOptions extends CallOptions {
-  readonly ttlSeconds: number;
-  readonly id?: bigint | undefined;
-}
-export interface LeaseOptions extends GrantOptions {
-  readonly keepAlive?: boolean | undefined;
-}
-export interface TimeToLive<K = string> {
-  readonly ttlSeconds: number;
-  readonly grantedTtlSeconds: number;
-  readonly keys: readonly K[];
-}
-export interface PageOptions<K = string> extends CallOptions, KeySelection<K> {
-  readonly pageSize?: number | undefined;
-  readonly revision?: number | undefined;
-  readonly serializable?: boolean | undefined;
-  readonly descending?: boolean | undefined;
-}
-export interface ResponseHeader2 {
-  readonly clusterId: bigint;
-  readonly memberId: bigint;
-  readonly revision: number;
-  readonly raftTerm: number;
-}
-export interface DeleteResult<V = string, K = string> {
-  readonly deleted: number;
-  readonly previous: readonly KeyValue2<V, K>[];
-  readonly revision: number;
-  readonly header: ResponseHeader2;
-}
-export interface RangeResult<V = string, K = string> {
-  readonly kvs: readonly KeyValue2<V, K>[];
-  readonly count: number;
-  readonly more: boolean;
-  readonly revision: number;
-  readonly header: ResponseHeader2;
-}
-export type KeyInfo<K = string> = Omit<KeyValue2<unknown, K>, "value" | "lease">;
-export interface KeysResult<K = string> extends Omit<RangeResult<unknown, K>, "kvs"> {
-  readonly keys: readonly KeyInfo<K>[];
-}
-export interface PutResult<V = string, K = string> {
-  readonly revision: number;
-  readonly previous: KeyValue2<V, K> | undefined;
-  readonly header: ResponseHeader2;
-}
-export type Schemas = Readonly<Record<string, StandardSchema>>;
-export type OutputOf<Schema extends StandardSchema> = NonNullable<Schema["~standard"]["types"]>["output"];
-export type KeyOf<S extends Schemas> = keyof S & string;
-export type AnyOutput<S extends Schemas> = OutputOf<S[KeyOf<S>]>;
-export type InputOf<Schema extends StandardSchema> = NonNullable<Schema["~standard"]["types"]>["input"];
-export interface TypedKeysView<S extends Schemas> extends Omit<holdfast.View<AnyOutput<S>>, "get"> {
-  readonly get: <Key extends KeyOf<S>>(key: Key) => KeyValue2<OutputOf<S[Key]>> | undefined;
-}
-export interface TypedKeysClient<S extends Schemas>
-  extends Omit<
-      holdfast.EtcdClient<AnyOutput<S>>,
-      "get" | "put" | "view" | "getMany" | "page" | "namespace" | "withKeys" | "withTextKeys" | "encodeValue" | "decodeValue"
-    >,
-    Partial<Pick<holdfast.EtcdClient<AnyOutput<S>>, "getMany" | "page">> {
-  readonly get: <Key extends KeyOf<S>>(key: Key, options?: GetOptions) => Promise<KeyValue2<OutputOf<S[Key]>> | undefined>;
-  readonly put: <Key extends KeyOf<S>>(key: Key, value: InputOf<S[Key]>, options?: PutOptions) => Promise<PutResult<AnyOutput<S>, string>>;
-  readonly view: (key?: string, options?: ViewOptions) => TypedKeysView<S>;
-}
-export interface TypedKeysReads<S extends Schemas> extends Pick<holdfast.EtcdClient<AnyOutput<S>>, "page"> {
-  readonly getMany: <const Keys extends readonly KeyOf<S>[]>(
-    keys: Keys,
-    options?: GetOptions,
-  ) => Promise<{
-    -readonly [I in keyof Keys]: KeyValue2<OutputOf<S[Keys[I]]>> | undefined;
-  }>;
-}
-export interface ViewChange<V = string, K = string> {
-  readonly events: readonly WatchEvent<V, K>[];
-  readonly revision: number;
-  readonly resynchronized: boolean;
+  readonly total: Usage2;
+  readonly folders: readonly Usage2[];
+  readonly folderCount: number;
+  readonly loose: Usage2;
+  readonly keys: readonly Usage2[];
+  readonly limits: readonly Usage2[];
+  readonly partial: boolean;
 }
 export interface GrpcOptions {
   readonly tls?: TlsOptions | undefined;
@@ -1825,10 +1931,107 @@ export interface BarrierMembers {
   readonly release: (options?: CallOptions) => Promise<void>;
   readonly wait: (options?: WaitOptions) => Promise<void>;
 }
+export type KeyParts = KeyPart | readonly [KeyPart] | readonly KeyPart[];
+export interface IndexDefinition<T> {
+  readonly key: (record: T) => KeyParts | undefined | null;
+  readonly unique?: boolean | undefined;
+  readonly version?: number | undefined;
+}
+export type IndexDefinitions<T> = Readonly<Record<string, IndexDefinition<T>>>;
+export interface CollectionOptions<T, Id, Indexes> {
+  readonly schema?: StandardSchema<unknown, T> | undefined;
+  readonly codec?: Codec<T> | undefined;
+  readonly id: (record: T) => Id;
+  readonly indexes?: Indexes | undefined;
+}
+export type WriteOptions = Pick<PutOptions, "lease" | "ttlSeconds" | "keepLease">;
+export interface RangeEntry<V = string, K = string> {
+  readonly key: K;
+  readonly value: V;
+}
+export interface Transaction<V = string, K = string> {
+  readonly get: (<T>(key: KeyInput<K>, options: CodecOption<T>) => Promise<T | undefined>) & ((key: KeyInput<K>) => Promise<V | undefined>);
+  readonly revision: (key: KeyInput<K>) => Promise<number>;
+  readonly put: (<T, Given extends ValueInput<T>>(key: KeyInput<K>, value: Given, options: WriteOptions & CodecOption<T>) => void) &
+    ((key: KeyInput<K>, value: ValueInput<V>, options?: WriteOptions) => void);
+  readonly delete: (key: KeyInput<K>) => void;
+  readonly range: (<T>(key: KeyInput<K>, options: KeySelection<K> & CodecOption<T>) => Promise<RangeEntry<T, K>[]>) &
+    ((key: KeyInput<K>, options?: KeySelection<K>) => Promise<RangeEntry<V, K>[]>);
+  readonly do: (...ops: readonly Op<never, never>[]) => void;
+}
+export type AnyTransaction = Pick<Transaction, "do">;
+export type IndexKey<Index> = Index extends {
+  key(record: never): infer Key;
+}
+  ? NonNullable<Key>
+  : never;
+export type UniqueIndex<Indexes> = {
+  [Name in keyof Indexes]: Indexes[Name] extends {
+    readonly unique: true;
+  }
+    ? Name
+    : never;
+}[keyof Indexes] &
+  string;
+export interface CollectionTransaction<T, Id, Indexes> {
+  readonly get: (id: Id) => Promise<T | undefined>;
+  readonly getBy: <Name extends UniqueIndex<Indexes>>(index: Name, key: IndexKey<Indexes[Name]>) => Promise<T | undefined>;
+  readonly put: (record: T, options?: WriteOptions) => Promise<void>;
+  readonly update: (id: Id, change: (record: T) => T, options?: WriteOptions) => Promise<T | undefined>;
+  readonly delete: (id: Id) => Promise<boolean>;
+}
+export interface RecordSelection<Name extends string = string> extends WaitOptions {
+  readonly index?: Name | undefined;
+  readonly parts?: readonly KeyPart[] | undefined;
+  readonly from?: KeyParts | undefined;
+  readonly before?: KeyParts | undefined;
+}
+export interface RecordPageOptions<Name extends string = string> extends RecordSelection<Name> {
+  readonly limit?: number | undefined;
+  readonly descending?: boolean | undefined;
+  readonly cursor?: string | null | undefined;
+}
+export interface UndecodableRecord {
+  readonly key: string;
+  readonly id: KeyParts;
+  readonly error: unknown;
+}
+export interface RecordPage<T> {
+  readonly records: readonly T[];
+  readonly undecodable: readonly UndecodableRecord[];
+  readonly next: string | undefined;
+  readonly previous: string | undefined;
+  readonly revision: number;
+}
+export interface BulkResult {
+  readonly count: number;
+  readonly undecodable: readonly UndecodableRecord[];
+}
+export interface CollectionMembers<T, Id extends KeyParts = KeyParts, Indexes extends IndexDefinitions<T> = IndexDefinitions<T>> {
+  readonly prefix: string;
+  readonly in: (transaction: AnyTransaction) => CollectionTransaction<T, Id, Indexes>;
+  readonly get: (id: Id, options?: WaitOptions) => Promise<T | undefined>;
+  readonly getBy: <Name extends UniqueIndex<Indexes>>(
+    name: Name,
+    key: IndexKey<Indexes[Name]>,
+    options?: WaitOptions,
+  ) => Promise<T | undefined>;
+  readonly page: (options?: RecordPageOptions<keyof Indexes & string>) => Promise<RecordPage<T>>;
+  readonly put: (record: T, options?: WriteOptions & WaitOptions) => Promise<void>;
+  readonly update: (id: Id, change: (record: T) => T, options?: WriteOptions & WaitOptions) => Promise<T | undefined>;
+  readonly delete: (id: Id, options?: WaitOptions) => Promise<boolean>;
+  // The changelog lists it: the selections of these two may not have `undefined`.
+  readonly updateAll: (selection: never, change: (record: T) => T | undefined) => Promise<BulkResult>;
+  readonly deleteAll: (selection: never) => Promise<BulkResult>;
+  readonly indexed: (options?: WaitOptions) => Promise<void>;
+  readonly rebuild: (options?: WaitOptions) => Promise<void>;
+  readonly dropOtherIndexes: (options?: WaitOptions) => Promise<string[]>;
+}
 export interface CounterMembers {
   readonly key: string;
   readonly value: (options?: CallOptions) => Promise<number>;
   readonly add: (change: number, options?: CallOptions) => Promise<number>;
+  readonly addIn: (transaction: AnyTransaction, change: number) => Promise<number>;
 }
 export interface SequenceOptions {
   readonly block?: number | undefined;
@@ -1845,6 +2048,17 @@ export interface Leader<V = string> {
   readonly lease: bigint;
 }
 export type BarrierHeldErrorMembers = ClientErrorMembers;
+export interface Duplicate {
+  readonly key: KeyParts;
+  readonly ids: readonly KeyParts[];
+}
+export interface DuplicateErrorMembers extends ClientErrorMembers {
+  readonly index: string;
+  readonly duplicates: readonly Duplicate[];
+}
+export interface IndexNotReadyErrorMembers extends ClientErrorMembers {
+  readonly index: string;
+}
 export interface JobLostErrorMembers extends ClientErrorMembers {
   readonly key: string;
 }
@@ -1913,6 +2127,7 @@ export interface AttemptContext<V = string, K = string> {
   readonly signal: AbortSignal;
   readonly finish: (...ops: readonly Op<V, K>[]) => Promise<void>;
   readonly finishIf: (conditions: readonly Compare<V, K>[], ...ops: readonly Op<V, K>[]) => Promise<boolean>;
+  readonly finishWith: <T>(fn: (transaction: Transaction<V, K>) => Promise<T> | T) => Promise<T>;
 }
 export interface JobOrigin {
   readonly key?: string;
@@ -1997,15 +2212,15 @@ export interface WorkQueueMembers<V = string, K = string> {
   readonly pause: (options?: CallOptions) => Promise<void>;
   readonly resume: (options?: CallOptions) => Promise<void>;
   readonly isPaused: (options?: CallOptions) => Promise<boolean>;
-  readonly reschedule: ((id: string, options: RescheduleOptions | RescheduleAtOptions) => Promise<boolean>) &
-    ((id: string, options: RescheduleOptions) => Promise<boolean>);
+  readonly reschedule: (id: string, options: RescheduleOptions | RescheduleAtOptions) => Promise<boolean>;
   readonly counts: (options?: CallOptions) => Promise<QueueCounts>;
   readonly deadLetters: (options?: DeadLetterOptions) => Promise<DeadLetter<V>[]>;
   readonly retry: (letter: string | Pick<DeadLetter, "id">, options?: CallOptions) => Promise<boolean>;
   readonly discard: (letter: string | Pick<DeadLetter, "id">, options?: CallOptions) => Promise<boolean>;
 }
+export type SessionParts = Extract<keyof concurrency.Session, "lease" | "lost" | "over">;
 export interface QueueOptions {
-  readonly session?: Pick<concurrency.Session, "lease" | "lost" | "over"> | undefined;
+  readonly session?: Pick<concurrency.Session, SessionParts> | undefined;
 }
 export interface QueueItem<V = string> {
   readonly value: V;
@@ -2133,27 +2348,7 @@ export interface Schedule extends Worker {
 export interface SessionOptions extends CallOptions {
   readonly ttlSeconds?: number | undefined;
   readonly lease?: LeaseInput | undefined;
-}
-export type WriteOptions = Pick<PutOptions, "lease" | "ttlSeconds">;
-export interface Transaction<V = string, K = string> {
-  readonly get: (key: KeyInput<K>) => Promise<V | undefined>;
-  readonly revision: (key: KeyInput<K>) => Promise<number>;
-  readonly put: (key: KeyInput<K>, value: ValueInput<V>, options?: WriteOptions) => void;
-  readonly delete: (key: KeyInput<K>) => void;
-}
-export interface CodecTransaction<V = string, K = string> extends Transaction<V, K> {
-  readonly get: (<T>(key: KeyInput<K>, options: CodecOption<T>) => Promise<T | undefined>) & ((key: KeyInput<K>) => Promise<V | undefined>);
-  readonly put: (<T, Given extends ValueInput<T>>(key: KeyInput<K>, value: Given, options: WriteOptions & CodecOption<T>) => void) &
-    ((key: KeyInput<K>, value: ValueInput<V>, options?: WriteOptions) => void);
-}
-export interface RangeEntry<V = string, K = string> {
-  readonly key: K;
-  readonly value: V;
-}
-export interface RangeTransaction<V = string, K = string> {
-  readonly range: (<T>(key: KeyInput<K>, options: KeySelection<K> & CodecOption<T>) => Promise<RangeEntry<T, K>[]>) &
-    ((key: KeyInput<K>, options?: KeySelection<K>) => Promise<RangeEntry<V, K>[]>);
-  readonly do: (...ops: readonly Op<never, never>[]) => void;
+  readonly identity?: string | undefined;
 }
 export type Isolation = "serializable-snapshot" | "serializable" | "repeatable-reads" | "read-committed";
 export interface StmOptions extends Pick<CallOptions, "signal" | "timeoutMs"> {
@@ -2165,7 +2360,7 @@ export interface StmResult<T> {
   readonly revision: number;
   readonly attempts: number;
 }
-export interface TypedKeysTransaction<S extends Schemas> extends Pick<Transaction, "revision" | "delete"> {
+export interface TypedKeysTransaction<S extends Schemas> extends Omit<Transaction<OutputOf<S[keyof S & string]>>, "get" | "put"> {
   readonly get: (<T>(key: string, options: CodecOption<T>) => Promise<T | undefined>) &
     (<Key extends keyof S & string>(key: Key) => Promise<OutputOf<S[Key]> | undefined>);
   readonly put: (<T, Given extends ValueInput<T>>(key: string, value: Given, options: WriteOptions & CodecOption<T>) => void) &
@@ -2177,9 +2372,17 @@ export interface LockContext<V = string, K = string> {
   readonly txn: () => client.TxnBuilder<V, K>;
   readonly finish: concurrency.HeldLock<V, K>["finish"];
 }
-export type LockOptions = WaitOptions & Pick<SessionOptions, "ttlSeconds">;
+export type LockOptions = WaitOptions & Pick<SessionOptions, "ttlSeconds" | "identity">;
 export interface ConcurrencyExports {
   readonly Barrier: { readonly prototype: unknown; new (client: Pick<holdfast.EtcdClient, "raw">, name: string): BarrierMembers };
+  readonly Collection: {
+    readonly prototype: unknown;
+    new <T, Id extends KeyParts = KeyParts, const Indexes extends IndexDefinitions<T> = IndexDefinitions<T>>(
+      client: Pick<holdfast.EtcdClient, "text">,
+      name: string,
+      options: CollectionOptions<T, Id, Indexes>,
+    ): CollectionMembers<T, Id, Indexes>;
+  };
   readonly Counter: { readonly prototype: unknown; new (client: Pick<holdfast.EtcdClient, "text">, key: string): CounterMembers };
   readonly Sequence: {
     readonly prototype: unknown;
@@ -2194,6 +2397,25 @@ export interface ConcurrencyExports {
     },
   ) => AsyncGenerator<Leader<V>, void, undefined>;
   readonly BarrierHeldError: { readonly prototype: unknown; new (name: string): BarrierHeldErrorMembers };
+  readonly DuplicateError: {
+    readonly prototype: unknown;
+    new ({ collection, index, duplicates }: { collection: string; index: string; duplicates: readonly Duplicate[] }): DuplicateErrorMembers;
+  };
+  readonly IndexNotReadyError: {
+    readonly prototype: unknown;
+    new (
+      {
+        collection,
+        index,
+      }: {
+        collection: string;
+        index: string;
+      },
+      options?: {
+        cause?: unknown;
+      },
+    ): IndexNotReadyErrorMembers;
+  };
   readonly JobLostError: {
     readonly prototype: unknown;
     new (
@@ -2296,12 +2518,12 @@ export interface ConcurrencyExports {
   readonly openSession: <V, K>(client: holdfast.EtcdClient<V, K>, options?: SessionOptions) => Promise<concurrency.Session<V, K>>;
   readonly stm: (<V, K, T>(
     client: holdfast.EtcdClient<V, K>,
-    fn: (transaction: CodecTransaction<V, K> & RangeTransaction<V, K>) => Promise<T> | T,
+    fn: (transaction: Transaction<V, K>) => Promise<T> | T,
     options?: StmOptions,
   ) => Promise<StmResult<T>>) &
     (<S extends Schemas, T>(
-      client: client.TypedKeysClient<S>,
-      fn: (transaction: TypedKeysTransaction<S> & RangeTransaction<OutputOf<S[keyof S & string]>>) => Promise<T> | T,
+      client: TypedKeysClient<S>,
+      fn: (transaction: TypedKeysTransaction<S>) => Promise<T> | T,
       options?: StmOptions,
     ) => Promise<StmResult<T>>);
   readonly withLock: <V, K, T>(
@@ -2417,81 +2639,6 @@ export interface TestingExports {
   readonly useTestEtcd: (hooks: Hooks, options?: TestEtcdOptions) => () => testing.TestEtcd;
   readonly VirtualClock: { readonly prototype: unknown; new (): VirtualClockMembers };
 }
-export interface EtcdClientMembers<V = string, K = string> {
-  readonly leases: client.LeaseClient<K>;
-  readonly cluster: client.ClusterClient;
-  readonly maintenance: client.MaintenanceClient;
-  readonly auth: client.AuthClient;
-  readonly namespace: ((prefix: string | Uint8Array) => holdfast.EtcdClient<V, K>) &
-    (<S extends Schemas>(prefix: string | Uint8Array, schemas: S) => TypedKeysReads<S> & TypedKeysClient<S>);
-  readonly withValues: <Other>(codec: Codec<Other>) => holdfast.EtcdClient<Other, K>;
-  readonly withKeys: <Other>(codec: Codec<Other>) => holdfast.EtcdClient<V, Other>;
-  readonly raw: () => holdfast.EtcdClient<Uint8Array, Uint8Array>;
-  readonly text: () => holdfast.EtcdClient<string, string>;
-  readonly withTextKeys: () => holdfast.EtcdClient<V, string>;
-  readonly encodeKey: (key: KeyInput<K>) => Uint8Array;
-  readonly encodeValue: (value: ValueInput<V>) => Uint8Array;
-  readonly decodeValue: (stored: Uint8Array) => V;
-  readonly get: (key: KeyInput<K>, options?: GetOptions) => Promise<KeyValue2<V, K> | undefined>;
-  readonly getMany: (keys: readonly KeyInput<K>[], options?: GetOptions) => Promise<(KeyValue2<V, K> | undefined)[]>;
-  readonly range: (key: KeyInput<K>, options?: RangeOptions<K>) => Promise<RangeResult<V, K>>;
-  readonly keys: (key: KeyInput<K>, options?: RangeOptions<K>) => Promise<KeysResult<K>>;
-  readonly count: (key: KeyInput<K>, options?: RangeOptions<K>) => Promise<number>;
-  readonly pages: (key: KeyInput<K>, options?: PageOptions<K>) => AsyncGenerator<RangeResult<V, K>, void, undefined>;
-  readonly entries: (key: KeyInput<K>, options?: PageOptions<K>) => AsyncGenerator<KeyValue2<V, K>, void, undefined>;
-  readonly page: (key: KeyInput<K>, options?: CursorOptions<K>) => Promise<Page<V, K>>;
-  readonly put: (key: KeyInput<K>, value: ValueInput<V>, options?: PutOptions) => Promise<PutResult<V, K>>;
-  readonly touch: (key: KeyInput<K>, options?: CallOptions & Pick<PutOptions, "lease" | "ttlSeconds">) => Promise<PutResult<V, K>>;
-  readonly delete: (key: KeyInput<K>, options?: DeleteOptions<K>) => Promise<DeleteResult<V, K>>;
-  readonly txn: () => client.TxnBuilder<V, K>;
-  readonly compact: (
-    revision: number,
-    options?: CallOptions & {
-      readonly physical?: boolean;
-    },
-  ) => Promise<void>;
-  readonly revision: (options?: CallOptions) => Promise<number>;
-  readonly watch: (key: KeyInput<K>, options?: WatchOptions<K>) => holdfast.Watcher<V, K>;
-  readonly history: (key: KeyInput<K>, options?: CallOptions) => Promise<WatchEvent<V, K>[]>;
-  readonly deleted: (prefix?: KeyInput<K>, options?: CallOptions) => Promise<DeletedPair<V, K>[]>;
-  readonly view: (key?: KeyInput<K>, options?: ViewOptions<K>) => holdfast.View<V, K>;
-  readonly lease: (options: LeaseOptions) => Promise<client.Lease>;
-  readonly endpoints: readonly string[];
-  readonly clock: Clock;
-  readonly closed: boolean;
-  readonly onClose: (listener: () => void) => () => void;
-  readonly close: () => void;
-  readonly [Symbol.asyncDispose]: () => Promise<void>;
-}
-export interface ViewMembers<V = string, K = string> {
-  readonly ready: Promise<void>;
-  readonly ended: Promise<holdfast.EtcdError>;
-  readonly revision: number;
-  readonly size: number;
-  readonly open: boolean;
-  readonly get: (key: KeyInput<K>) => KeyValue2<V, K> | undefined;
-  readonly has: (key: KeyInput<K>) => boolean;
-  readonly list: () => readonly KeyValue2<V, K>[];
-  readonly [Symbol.iterator]: () => IterableIterator<KeyValue2<V, K>>;
-  readonly atLeast: (revision: number, options?: Pick<CallOptions, "signal" | "timeoutMs">) => Promise<this>;
-  readonly until: <T>(condition: (view: this) => T | undefined, options?: Pick<CallOptions, "signal" | "timeoutMs">) => Promise<T>;
-  readonly untilTrue: (
-    condition: (view: this) => boolean | undefined,
-    options?: Pick<CallOptions, "signal" | "timeoutMs">,
-  ) => Promise<void>;
-  readonly onChange: (listener: (change: ViewChange<V, K>) => void) => () => void;
-  readonly close: () => void;
-  readonly [Symbol.asyncDispose]: () => Promise<void>;
-}
-export interface WatcherMembers<V = string, K = string> {
-  readonly ready: Promise<number>;
-  readonly position: number;
-  readonly next: () => Promise<IteratorResult<WatchBatch<V, K>, undefined>>;
-  readonly return: () => Promise<IteratorResult<WatchBatch<V, K>, undefined>>;
-  readonly close: () => void;
-  readonly [Symbol.asyncIterator]: () => this;
-  readonly [Symbol.asyncDispose]: () => Promise<void>;
-}
 export type PermissionName = "READ" | "WRITE" | "READWRITE";
 export interface AuthClientMembers {
   readonly status: (options?: CallOptions) => Promise<AuthStatusResponse>;
@@ -2544,6 +2691,9 @@ export interface ClusterClientMembers {
 }
 export type AlarmName = "NOSPACE" | "CORRUPT";
 export interface MaintenanceClientMembers {
+  readonly usage: (prefix?: string | Uint8Array, options?: UsageOptions) => Promise<UsageReport>;
+  readonly setLimit: (prefix: string | Uint8Array, limit: PrefixLimit, options?: CallOptions) => Promise<void>;
+  readonly removeLimit: (prefix: string | Uint8Array, options?: CallOptions) => Promise<boolean>;
   readonly status: (options?: MemberCallOptions) => Promise<StatusResponse>;
   readonly alarms: (options?: CallOptions) => Promise<readonly AlarmMember[]>;
   readonly disarm: (
@@ -2572,23 +2722,6 @@ export interface LeaseMembers {
   readonly abandon: () => void;
   readonly close: (options?: CallOptions) => Promise<void>;
   readonly [Symbol.asyncDispose]: () => Promise<void>;
-}
-export interface LeaseClientMembers<K> {
-  readonly open: (options: LeaseOptions) => Promise<client.Lease>;
-  readonly adopt: (lease: LeaseInput, options?: CallOptions) => Promise<client.Lease>;
-  readonly grant: (options: GrantOptions) => Promise<{
-    readonly id: bigint;
-    readonly ttlSeconds: number;
-  }>;
-  readonly revoke: (lease: LeaseInput, options?: CallOptions) => Promise<void>;
-  readonly keepAliveOnce: (lease: LeaseInput, options?: CallOptions) => Promise<number>;
-  readonly timeToLive: (
-    lease: LeaseInput,
-    options?: CallOptions & {
-      readonly keys?: boolean;
-    },
-  ) => Promise<TimeToLive<K> | undefined>;
-  readonly list: (options?: CallOptions) => Promise<readonly bigint[]>;
 }
 export type OpResult<O, V, K> = O extends {
   readonly op: "get";
@@ -2704,7 +2837,6 @@ export interface SessionMembers<V = string, K = string> {
   readonly client: holdfast.EtcdClient<V, K>;
   readonly raw: holdfast.EtcdClient<Uint8Array, Uint8Array>;
   readonly lease: client.Lease;
-  readonly over: Anything;
   readonly lost: AbortSignal;
   readonly suffix: string;
   readonly mutex: (name: string) => concurrency.Mutex<V, K>;
@@ -2853,6 +2985,7 @@ export type {
   Page as ClientPage,
   PageOptions as ClientPageOptions,
   PermissionName as ClientPermissionName,
+  PrefixLimit as ClientPrefixLimit,
   PutEvent as ClientPutEvent,
   PutOptions as ClientPutOptions,
   PutResult as ClientPutResult,
@@ -2874,6 +3007,9 @@ export type {
   TypedKeysView as ClientTypedKeysView,
   UnavailableError as ClientUnavailableError,
   UndecodableError as ClientUndecodableError,
+  Usage as ClientUsage,
+  UsageOptions as ClientUsageOptions,
+  UsageReport as ClientUsageReport,
   ValueInput as ClientValueInput,
   View as ClientView,
   ViewChange as ClientViewChange,
@@ -2886,8 +3022,10 @@ export type {
 } from "../../../../src/client/index.ts";
 export type ClientClockMembers = Nothing<Exclude<keyof Clock, keyof client.Clock>>;
 export type ClientTimerMembers = Nothing<Exclude<keyof Timer, keyof client.Timer>>;
+export type ClientPrefixLimitMembers = Nothing<Exclude<keyof PrefixLimit, keyof client.PrefixLimit>>;
 export type ClientKeyChoiceMembers = Nothing<Exclude<keyof KeyChoice, keyof client.KeyChoice>>;
 export type ClientMemberCallOptionsMembers = Nothing<Exclude<keyof MemberCallOptions, keyof client.MemberCallOptions>>;
+export type ClientUsageOptionsMembers = Nothing<Exclude<keyof UsageOptions, keyof client.UsageOptions>>;
 export type ClientCodecMembers = Nothing<Exclude<keyof Codec<unknown>, keyof client.Codec<unknown>>>;
 export type ClientCodecOptionMembers = Nothing<Exclude<keyof CodecOption<unknown>, keyof client.CodecOption<unknown>>>;
 export type ClientKeySelectionMembers = Nothing<Exclude<keyof KeySelection, keyof client.KeySelection>>;
@@ -2905,6 +3043,8 @@ export type ClientLeaseOptionsMembers = Nothing<Exclude<keyof LeaseOptions, keyo
 export type ClientTimeToLiveMembers = Nothing<Exclude<keyof TimeToLive, keyof client.TimeToLive>>;
 export type ClientLocalClientOptionsMembers = Nothing<Exclude<keyof LocalClientOptions, keyof client.LocalClientOptions>>;
 export type ClientPageOptionsMembers = Nothing<Exclude<keyof PageOptions, keyof client.PageOptions>>;
+export type ClientUsageMembers = Nothing<Exclude<keyof Usage2, keyof client.Usage>>;
+export type ClientUsageReportMembers = Nothing<Exclude<keyof UsageReport, keyof client.UsageReport>>;
 export type ClientDeleteOptionsMembers = Nothing<Exclude<keyof DeleteOptions, keyof client.DeleteOptions>>;
 export type ClientGetOptionsMembers = Nothing<Exclude<keyof GetOptions, keyof client.GetOptions>>;
 export type ClientPutOptionsMembers = Nothing<Exclude<keyof PutOptions, keyof client.PutOptions>>;
@@ -2937,15 +3077,22 @@ export type GrpcClientTlsMembers = Nothing<Exclude<keyof TlsOptions, keyof grpc.
 export type GrpcGrpcOptionsMembers = Nothing<Exclude<keyof GrpcOptions, keyof grpc.GrpcOptions>>;
 export const concurrencyExports: ConcurrencyExports = concurrency;
 export type {
+  AnyTransaction as ConcurrencyAnyTransaction,
   AttemptContext as ConcurrencyAttemptContext,
   Barrier as ConcurrencyBarrier,
   BarrierHeldError as ConcurrencyBarrierHeldError,
+  BulkResult as ConcurrencyBulkResult,
   CloseOptions as ConcurrencyCloseOptions,
   CodecTransaction as ConcurrencyCodecTransaction,
+  Collection as ConcurrencyCollection,
+  CollectionOptions as ConcurrencyCollectionOptions,
+  CollectionTransaction as ConcurrencyCollectionTransaction,
   Counter as ConcurrencyCounter,
   DeadLetter as ConcurrencyDeadLetter,
   DeadLetterOptions as ConcurrencyDeadLetterOptions,
   DoubleBarrier as ConcurrencyDoubleBarrier,
+  Duplicate as ConcurrencyDuplicate,
+  DuplicateError as ConcurrencyDuplicateError,
   Election as ConcurrencyElection,
   ExpressRateLimitStore as ConcurrencyExpressRateLimitStore,
   FailedAttempt as ConcurrencyFailedAttempt,
@@ -2953,12 +3100,17 @@ export type {
   FinishedRun as ConcurrencyFinishedRun,
   GivenUpJob as ConcurrencyGivenUpJob,
   HeldLock as ConcurrencyHeldLock,
+  IndexDefinition as ConcurrencyIndexDefinition,
+  IndexDefinitions as ConcurrencyIndexDefinitions,
+  IndexKey as ConcurrencyIndexKey,
+  IndexNotReadyError as ConcurrencyIndexNotReadyError,
   Isolation as ConcurrencyIsolation,
   Job as ConcurrencyJob,
   JobLostError as ConcurrencyJobLostError,
   JobOptions as ConcurrencyJobOptions,
   JobOrigin as ConcurrencyJobOrigin,
   JobStatus as ConcurrencyJobStatus,
+  KeyParts as ConcurrencyKeyParts,
   Leader as ConcurrencyLeader,
   LeaderContext as ConcurrencyLeaderContext,
   LeaderOptions as ConcurrencyLeaderOptions,
@@ -2983,6 +3135,9 @@ export type {
   RateLimiter as ConcurrencyRateLimiter,
   RateLimiterOptions as ConcurrencyRateLimiterOptions,
   RateLimitStoreOptions as ConcurrencyRateLimitStoreOptions,
+  RecordPage as ConcurrencyRecordPage,
+  RecordPageOptions as ConcurrencyRecordPageOptions,
+  RecordSelection as ConcurrencyRecordSelection,
   RegisterOptions as ConcurrencyRegisterOptions,
   Registration as ConcurrencyRegistration,
   ReplaceOptions as ConcurrencyReplaceOptions,
@@ -3009,14 +3164,31 @@ export type {
   TooManyClientsError as ConcurrencyTooManyClientsError,
   Transaction as ConcurrencyTransaction,
   TypedKeysTransaction as ConcurrencyTypedKeysTransaction,
+  UndecodableRecord as ConcurrencyUndecodableRecord,
+  UniqueIndex as ConcurrencyUniqueIndex,
   WaitOptions as ConcurrencyWaitOptions,
   Worker as ConcurrencyWorker,
   WorkOptions as ConcurrencyWorkOptions,
   WorkQueue as ConcurrencyWorkQueue,
   WorkQueueOptions as ConcurrencyWorkQueueOptions,
 } from "../../../../src/client/concurrency/index.ts";
+export type ConcurrencyBulkResultMembers = Nothing<Exclude<keyof BulkResult, keyof concurrency.BulkResult>>;
+export type ConcurrencyCollectionOptionsMembers = Nothing<
+  Exclude<keyof CollectionOptions<unknown, unknown, unknown>, keyof concurrency.CollectionOptions<unknown, unknown, unknown>>
+>;
+export type ConcurrencyCollectionTransactionMembers = Nothing<
+  Exclude<keyof CollectionTransaction<unknown, unknown, unknown>, keyof concurrency.CollectionTransaction<unknown, unknown, unknown>>
+>;
+export type ConcurrencyIndexDefinitionMembers = Nothing<
+  Exclude<keyof IndexDefinition<unknown>, keyof concurrency.IndexDefinition<unknown>>
+>;
+export type ConcurrencyRecordPageMembers = Nothing<Exclude<keyof RecordPage<unknown>, keyof concurrency.RecordPage<unknown>>>;
+export type ConcurrencyRecordPageOptionsMembers = Nothing<Exclude<keyof RecordPageOptions, keyof concurrency.RecordPageOptions>>;
+export type ConcurrencyRecordSelectionMembers = Nothing<Exclude<keyof RecordSelection, keyof concurrency.RecordSelection>>;
+export type ConcurrencyUndecodableRecordMembers = Nothing<Exclude<keyof UndecodableRecord, keyof concurrency.UndecodableRecord>>;
 export type ConcurrencySequenceOptionsMembers = Nothing<Exclude<keyof SequenceOptions, keyof concurrency.SequenceOptions>>;
 export type ConcurrencyLeaderMembers = Nothing<Exclude<keyof Leader, keyof concurrency.Leader>>;
+export type ConcurrencyDuplicateMembers = Nothing<Exclude<keyof Duplicate, keyof concurrency.Duplicate>>;
 export type ConcurrencyAttemptContextMembers = Nothing<Exclude<keyof AttemptContext, keyof concurrency.AttemptContext>>;
 export type ConcurrencyQueueCountsMembers = Nothing<Exclude<keyof QueueCounts, keyof concurrency.QueueCounts>>;
 export type ConcurrencyCloseOptionsMembers = Nothing<Exclude<keyof CloseOptions, keyof concurrency.CloseOptions>>;
@@ -3061,7 +3233,6 @@ export type ConcurrencyScheduledRunMembers = Nothing<Exclude<keyof ScheduledRun,
 export type ConcurrencyScheduleOptionsMembers = Nothing<Exclude<keyof ScheduleOptions, keyof concurrency.ScheduleOptions>>;
 export type ConcurrencyScheduleStatusMembers = Nothing<Exclude<keyof ScheduleStatus, keyof concurrency.ScheduleStatus>>;
 export type ConcurrencySessionOptionsMembers = Nothing<Exclude<keyof SessionOptions, keyof concurrency.SessionOptions>>;
-export type ConcurrencyCodecTransactionMembers = Nothing<Exclude<keyof CodecTransaction, keyof concurrency.CodecTransaction>>;
 export type ConcurrencyRangeEntryMembers = Nothing<Exclude<keyof RangeEntry, keyof concurrency.RangeEntry>>;
 export type ConcurrencyStmOptionsMembers = Nothing<Exclude<keyof StmOptions, keyof concurrency.StmOptions>>;
 export type ConcurrencyStmResultMembers = Nothing<Exclude<keyof StmResult<unknown>, keyof concurrency.StmResult<unknown>>>;
@@ -3120,12 +3291,17 @@ export const txnBuilderMembers = <V, K, S extends readonly Op<V, K>[], F extends
   now: client.TxnBuilder<V, K, S, F>,
 ): TxnBuilderMembers<V, K, S, F> => now;
 export const barrierMembers = (now: concurrency.Barrier): BarrierMembers => now;
+export const collectionMembers = <T, Id extends KeyParts = KeyParts, const Indexes extends IndexDefinitions<T> = IndexDefinitions<T>>(
+  now: concurrency.Collection<T, Id, Indexes>,
+): CollectionMembers<T, Id, Indexes> => now;
 export const counterMembers = (now: concurrency.Counter): CounterMembers => now;
 export const sequenceMembers = (now: concurrency.Sequence): SequenceMembers => now;
 export const doubleBarrierMembers = <V, K>(now: concurrency.DoubleBarrier<V, K>): DoubleBarrierMembers<V, K> => now;
 export const electionMembers = <V, K>(now: concurrency.Election<V, K>): ElectionMembers<V, K> => now;
 export const leadershipMembers = <V, K>(now: concurrency.Leadership<V, K>): LeadershipMembers<V, K> => now;
 export const barrierHeldErrorMembers = (now: concurrency.BarrierHeldError): BarrierHeldErrorMembers => now;
+export const duplicateErrorMembers = (now: concurrency.DuplicateError): DuplicateErrorMembers => now;
+export const indexNotReadyErrorMembers = (now: concurrency.IndexNotReadyError): IndexNotReadyErrorMembers => now;
 export const jobLostErrorMembers = (now: concurrency.JobLostError): JobLostErrorMembers => now;
 export const lockLostErrorMembers = (now: concurrency.LockLostError): LockLostErrorMembers => now;
 export const queueFullErrorMembers = (now: concurrency.QueueFullError): QueueFullErrorMembers => now;
