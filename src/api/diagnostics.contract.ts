@@ -109,7 +109,7 @@ export interface Vitals {
   readonly release?: string | undefined;
   /** The highest format level that it understands. */
   readonly formatLevel?: number | undefined;
-  /** It enforces the limits of prefixes. */
+  /** Always true. 0.9.0 reports a member without it as one that does not enforce limits. */
   readonly enforcesLimits?: true | undefined;
   /** Its autopilot compacts when history fills the limit of a prefix. */
   readonly compactsForLimits?: boolean | undefined;

@@ -122,7 +122,7 @@ export class MaintenanceClient {
 
   /**
    * Measures the space of the keys with a prefix, which is relative to the client's namespace. It
-   * covers the keys that the user may read. etcd and holdfast 0.8.0 do not have this call.
+   * covers the keys that the user may read. etcd does not have this call.
    */
   async usage(prefix: string | Uint8Array = "", options?: UsageOptions): Promise<UsageReport> {
     const request = {
@@ -136,8 +136,8 @@ export class MaintenanceClient {
 
   /**
    * Replaces the limit of a prefix, which is relative to the client's namespace. A write beyond it
-   * fails with the reason `prefix-limit`. With authentication, this needs the root role. etcd and
-   * holdfast 0.8.0 store the limit, but do not enforce it.
+   * fails with the reason `prefix-limit`. With authentication, this needs the root role. etcd stores
+   * the limit, but does not enforce it.
    */
   async setLimit(prefix: string | Uint8Array, limit: PrefixLimit, options?: CallOptions): Promise<void> {
     LIMIT_FIELDS.check("setLimit", limit);

@@ -752,13 +752,6 @@ export const SETTINGS = {
     help: "Memory that the member may use, in bytes, at least 96 MiB (0: the least of the machine and its cgroups).",
   },
 
-  "upgrade-store": {
-    kind: "switch",
-    default: false,
-    section: "Holdfast's own",
-    help: "Has no effect, because each member converts its store by itself.",
-  },
-
   "value-cache-bytes": {
     kind: "integer",
     type: "uint",

@@ -96,8 +96,6 @@ export interface ClusterView {
   readonly fromLeader: boolean;
   /** Absent if the responder does not say. */
   readonly hasAuthentication?: boolean | undefined;
-  /** Always true. The previous release takes a leader without it for one that ignores `shrinkOnClose`. */
-  readonly canKeepVoters?: boolean | undefined;
   readonly responder?: { readonly id: string; readonly peerUrls: readonly string[] } | undefined;
   /** Never sent. The responder does not speak this protocol, and so has not compared the services. */
   readonly unchecked?: true | undefined;

@@ -1,4 +1,4 @@
-/** limit set, list and remove. A limit is an ordinary key, so only its usage needs a current member. */
+/** limit set, list and remove. A limit is an ordinary key, so only its usage needs a member of holdfast. */
 
 import type { ClusterReport } from "../../api/diagnostics.contract.ts";
 import * as api from "../../api/index.ts";
@@ -37,21 +37,21 @@ function limitOf({ flags }: Call): PrefixLimit {
 
 /** The limit is stored by now, so a failure here is only a warning. */
 async function enforcementWarnings(client: Client, limit: PrefixLimit, timeoutMs: number): Promise<string[]> {
-  const { nameOf, withoutLimits } = await import("../../observability/doctor/index.ts");
+  const { nameOf } = await import("../../observability/doctor/index.ts");
   try {
     const { members } = JSON.parse((await client.call(api.DiagnosticsService.report, {}, { timeoutMs })).json) as ClusterReport;
-    const old = withoutLimits(members);
-    const unknown = members.filter((member) => member.vitals === undefined && !old.includes(member));
+    const etcds = members.filter(({ runs }) => runs === "etcd");
+    const unknown = members.filter(({ runs }) => runs === undefined);
     const compacts = members.some(({ vitals }) => vitals?.compactsForLimits === true || vitals?.autoCompaction?.mode !== "off");
     return [
       ...(limit.bytes === undefined || compacts ? [] : [NOTHING_COMPACTS]),
-      ...old.map((member) => `${nameOf(member)} does not enforce limits. Writes through it are not limited until you upgrade it.`),
-      ...unknown.map((member) => `${nameOf(member)} did not respond. It enforces limits only if it runs holdfast after 0.8.0.`),
+      ...etcds.map((member) => `${nameOf(member)} runs etcd, which does not enforce limits. Writes through it are not limited.`),
+      ...unknown.map((member) => `${nameOf(member)} did not respond. It enforces limits only if it runs holdfast.`),
     ];
   } catch (error) {
     if (!(error instanceof GrpcError)) throw error;
     return error.code === GrpcCode.Unimplemented
-      ? ["this member runs etcd, which does not enforce limits. Only members that run holdfast after 0.8.0 do."]
+      ? ["this member runs etcd, which does not enforce limits. Only members that run holdfast do."]
       : [`cannot tell which members enforce limits: ${error.message}`];
   }
 }

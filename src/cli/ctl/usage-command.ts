@@ -16,7 +16,7 @@ import type { Printer } from "./printer.ts";
 const LISTED_MAX = 1000;
 const COLUMNS = ["KEYS", "CURRENT", "HISTORY", "TOTAL", "LIMIT"];
 
-export const CANNOT_MEASURE = "the member does not measure usage, because it runs etcd, or holdfast 0.8.0 or earlier";
+export const CANNOT_MEASURE = "the member does not measure usage, because it runs etcd";
 
 type Row = readonly string[];
 
@@ -39,7 +39,7 @@ export const usage: Command<ToolIo> = {
         api.UsageRequest.create({ prefix: keyOf(call.args[0] ?? ""), limit, serializable: consistency === "s" }),
         timeoutMs,
       );
-      if (response === undefined) throw new ExitError(Status.error, `${CANNOT_MEASURE}; name an upgraded member in --endpoints`);
+      if (response === undefined) throw new ExitError(Status.error, `${CANNOT_MEASURE}; name a member of holdfast in --endpoints`);
       show(printer, response);
     });
   },

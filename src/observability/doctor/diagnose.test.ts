@@ -42,11 +42,11 @@ const ETCD = { runs: "etcd", version: "3.6.5", vitals: { isComplete: undefined, 
 const BACKUP: BackupState = { url: "s3://secret/place", uploading: true, lagMs: 0, archivedRevision: 9, failing: false };
 
 it("names the members that do not enforce limits, if there is a limit", () => {
-  const members = [{ vitals: { enforcesLimits: true } }, {}, ETCD] as const;
+  const members = [{}, {}, ETCD] as const;
   const limits = [{ prefix: "a/", keys: 1, currentBytes: 50, historyBytes: 0, limitKeys: 10 }];
   const named = (report: ClusterReport): readonly string[] | undefined =>
     diagnose(report).findings.find(({ check }) => check === "limits-not-enforced")?.members;
-  expect([named(cluster(members, { limits })), named(cluster(members))]).toEqual([["n2", "n3"], undefined]);
+  expect([named(cluster(members, { limits })), named(cluster(members))]).toEqual([["n3"], undefined]);
 });
 
 it("names the remaining steps of a migration from etcd", () => {
@@ -147,7 +147,7 @@ describe("one member of three", () => {
 });
 
 it("reports a member that is older than the previous release", () => {
-  expect(found(cluster([{}, {}, { vitals: { release: "0.7.0" } }]))).toEqual(["warning old-release", "note version-skew"]);
+  expect(found(cluster([{}, {}, { vitals: { release: "0.8.0" } }]))).toEqual(["warning old-release", "note version-skew"]);
   expect(found(cluster([{}, {}, { vitals: { release: "0.10.0" } }]))).toEqual(["note version-skew"]);
 });
 

@@ -1,6 +1,6 @@
 /** The health checks that `holdfastctl doctor` and the console share. They do no I/O. */
 
-export { isFull, withoutLimits } from "./checks/limits.ts";
+export { isFull } from "./checks/limits.ts";
 export { HIGH_SHARE, hasAmpleSpace } from "./checks/storage.ts";
 export { costliestClients } from "./costliest-clients.ts";
 export { diagnose } from "./diagnose.ts";

@@ -6,7 +6,6 @@
  * Safety never depends on this file: a leadership transfer is always allowed.
  *
  * Limits:
- * - Followers up to 0.8.0 skip the compared reads, so their disks always look faster.
  * - A disk is compared only while there are writes, and two voters never transfer leadership.
  * - etcd members do not report their applied index. Unless the other holdfast voters are a quorum,
  *   a leader transfers only for a slow WAL. With a slow store, it stays ready, and rejects writes
@@ -198,7 +197,7 @@ export class DiskWatchdog {
     this.#peersApplied.set(id, status === undefined || reportsSlowDisk(status) ? 0 : status.raftAppliedIndex);
   }
 
-  /** The peer first reads the rows with the keys in `rows`. Releases up to 0.8.0 ignore them. */
+  /** The peer first reads the rows with the keys in `rows`. */
   async #statusOf(
     id: MemberId,
     withinTicks: number = this.#options.electionTicks,

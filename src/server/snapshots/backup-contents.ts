@@ -41,9 +41,6 @@ export interface CopiedState extends Pick<StateCopy, "confState" | "few" | "leas
 
 const META_ROWS: BackendRange = { gte: Uint8Array.of(RowSpace.meta), lt: Uint8Array.of(RowSpace.meta + 1) };
 
-/** With the transaction ID 2, a release that can write store format 2 would restore to that. */
-const FORMAT_3_TRANSACTION = 4;
-
 const DEADLINE_PAIR_BYTES = LEAF_ELEMENT_BYTES + 8 + 8;
 const LEASE_PAIR_BYTES_MAX = LEAF_ELEMENT_BYTES + 8 + 40;
 /** A record has an element and a key of up to 18 bytes, and lacks the row's checksum. */
@@ -141,7 +138,7 @@ export async function beginContents(copy: CopiedState, asVersion?: string): Prom
     { name: "lease", bytesMax: copy.leaseCount * LEASE_PAIR_BYTES_MAX },
     ...(hasDeadlines(copy) ? [{ name: "holdfastDeadlines", bytesMax: copy.deadlineCount * DEADLINE_PAIR_BYTES }] : []),
   ];
-  return new BoltWriter(buckets, large, FORMAT_3_TRANSACTION);
+  return new BoltWriter(buckets, large);
 }
 
 /**

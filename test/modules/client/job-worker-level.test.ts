@@ -26,7 +26,7 @@ it.each(Object.entries(USES))("%s names a worker without a level or of level 1",
   expect(warnings).toEqual([undefined, 1].map((level) => expect.stringContaining(`${key(level)} is older than holdfast 0.8.0`)));
 });
 
-it("a running worker stores level 2, which 0.8.0 checks, and reports an older worker that starts later", async () => {
+it("a running worker stores level 2, which the previous release checks, and reports an older worker that starts later", async () => {
   await using etcd = await startTestEtcd();
   const warnings = warningsOf("HOLDFAST_OUTDATED_WORKER");
   await using worker = new WorkQueue(etcd.client, "later").work(() => undefined);

@@ -61,7 +61,7 @@ it("the application gets the member although several scripts compete, and a scri
   for (const { replica } of scripts) await replica.close();
 });
 
-it("beside a host of the previous release, which does not hand over, the application warns", async () => {
+it("beside a host file of an earlier release, which does not hand over, the application warns", async () => {
   const deployment = await Deployment.create();
   const script = await joined(deployment, {});
   const { handsOver: _unknown, ...released } = JSON.parse(readFileSync(hostFileOf(deployment), "utf8")) as HostFacts;

@@ -36,9 +36,9 @@ async function clusterOfFormat2(names: readonly string[]): Promise<{ cluster: Te
   return { cluster, revision, hash };
 }
 
-test("each member converts by itself, with or without --upgrade-store, and the hashes stay", async () => {
+test("each member converts by itself, and the hashes stay", async () => {
   const { cluster, revision, hash } = await clusterOfFormat2(["a", "b", "c"]);
-  const members = await Promise.all([cluster.start("a"), cluster.start("b", { upgradeStore: true }), cluster.start("c")]);
+  const members = await Promise.all([cluster.start("a"), cluster.start("b"), cluster.start("c")]);
   await Promise.all(members.map(({ ready }) => ready));
   for (const member of members) await expect.poll(() => statusOf(member), { timeout: 30_000 }).toEqual(CONVERTED);
   for (const member of members) expect(await hashOf(member, revision)).toBe(hash);

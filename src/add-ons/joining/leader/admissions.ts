@@ -128,7 +128,6 @@ export class Admissions {
       peerUrls: [...config.initialAdvertisePeerUrls, ...state.confState.voters.flatMap((id) => (id === memberId ? [] : peers.urlsOf(id)))],
       fromLeader,
       hasAuthentication: fromLeader ? state.auth.enabled : undefined,
-      canKeepVoters: true,
       responder: { id: hexId(memberId), peerUrls: this.#replica === undefined ? [] : config.initialAdvertisePeerUrls },
     };
     return { ...this.#decide(request, fromLeader), cluster };

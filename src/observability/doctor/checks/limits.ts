@@ -1,6 +1,6 @@
 /** Checks of the limits of prefixes. */
 
-import type { MemberReport, PrefixSpace } from "../../../api/diagnostics.contract.ts";
+import type { PrefixSpace } from "../../../api/diagnostics.contract.ts";
 import { count, plural, size } from "../../../base/text/amounts.ts";
 import { type Check, finding, namesOf } from "../subject.ts";
 import { HIGH_SHARE } from "./storage.ts";
@@ -12,11 +12,6 @@ const bytesShare = ({ currentBytes, historyBytes, limitBytes = UNLIMITED }: Pref
   (currentBytes + historyBytes) / limitBytes;
 const keysShare = ({ keys, limitKeys = UNLIMITED }: PrefixSpace): number => keys / limitKeys;
 const shareOf = (limit: PrefixSpace): number => Math.max(bytesShare(limit), keysShare(limit));
-
-/** The members that are known not to enforce limits. */
-export function withoutLimits(members: readonly MemberReport[]): MemberReport[] {
-  return members.filter(({ runs, vitals }) => runs === "etcd" || (vitals !== undefined && vitals.enforcesLimits !== true));
-}
 
 /** A limit rejects large writes well below 100 %. */
 export function isFull(limit: PrefixSpace): boolean {
@@ -58,11 +53,11 @@ function remedyFor({ keys, currentBytes, historyBytes, limitBytes = UNLIMITED, l
 }
 
 const notEnforced: Check = ({ limits = [], members }) => {
-  const old = withoutLimits(members);
-  if (limits.length === 0 || old.length === 0) return [];
-  const summary = `The limits of prefixes are not enforced on ${namesOf(old)}.`;
-  const advice = "Only the member that receives a write checks it. Upgrade holdfast there, or point the clients at the other members.";
-  return [finding("limits-not-enforced", "warning", old, summary, advice)];
+  const etcds = members.filter(({ runs }) => runs === "etcd");
+  if (limits.length === 0 || etcds.length === 0) return [];
+  const summary = `The limits of prefixes are not enforced on ${namesOf(etcds)}.`;
+  const advice = "Only the member that receives a write checks it. Replace etcd there, or point the clients at the other members.";
+  return [finding("limits-not-enforced", "warning", etcds, summary, advice)];
 };
 
 export const LIMIT_CHECKS: readonly Check[] = [nearlyFull, notEnforced];

@@ -82,11 +82,8 @@ export class BoltWriter {
   readonly #left: RootEntry[] = [];
   #open: RootEntry | undefined;
 
-  /**
-   * `small` are whole. The large ones are to be filled in the order in which they are given.
-   * `transaction` is the ID in the newer meta page, and must be even.
-   */
-  constructor(small: ReadonlyMap<string, readonly BoltPair[]>, large: readonly LargeBucket[], transaction = 2) {
+  /** `small` are whole. The large ones are to be filled in the order in which they are given. */
+  constructor(small: ReadonlyMap<string, readonly BoltPair[]>, large: readonly LargeBucket[]) {
     this.#tree = new TreeWriter((flags, count, page) => this.#page(flags, count, page));
     const heads = new Uint8Array(FIRST_PAGE * PAGE_BYTES);
     this.#put(unpooled(heads));
@@ -101,8 +98,8 @@ export class BoltWriter {
     const pages = endPage + this.#root().length / PAGE_BYTES;
     this.sizeBytes = pages * PAGE_BYTES;
     const meta = { pageBytes: PAGE_BYTES, root: endPage, freelist: NO_FREELIST, pages };
-    heads.set(encodeMetaPage(0, { ...meta, transaction }));
-    heads.set(encodeMetaPage(1, { ...meta, transaction: transaction - 1 }), PAGE_BYTES);
+    heads.set(encodeMetaPage(0, { ...meta, transaction: 2 }));
+    heads.set(encodeMetaPage(1, { ...meta, transaction: 1 }), PAGE_BYTES);
   }
 
   /** Bytes of finished pages that wait for {@link take}. The caller keeps them few. */
