@@ -41,10 +41,17 @@ function adaptToTools(directory: string): void {
   }
 }
 
+/** A helper passes an internal option to `startEtcd`, which is the public function here. */
+function dropInternalOption(directory: string): void {
+  const file = join(directory, "test/modules/continuous-backup/support.ts");
+  writeFileSync(file, readFileSync(file, "utf8").replace(/onWaiting: .*/, ""));
+}
+
 /** Fills the empty `directory`. Returns the source files that now lead to a public interface. */
 export function checkOut(release: Release, build: string, directory: string): string[] {
   execFileSync("tar", ["-x", "-C", directory], { input: execFileSync("git", ["archive", release], { cwd: ROOT, maxBuffer: 2 ** 28 }) });
   adaptToTools(directory);
+  dropInternalOption(directory);
   const { exports, bin } = manifestOf(build);
   // Many tests import `startEtcd` from the file that defines it.
   const entries: Record<string, string> = { "src/embed/start-etcd.ts": "dist/index.js" };

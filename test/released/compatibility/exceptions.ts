@@ -10,8 +10,8 @@ export const EXCEPTIONS: readonly Exception[] = [
     failures: ["modules/continuous-backup/age-plugin.test.ts:49"],
   },
   {
-    reason: "The test reads the names, the text or the imports of the package's modules.",
-    failures: ["modules/client/portable.test.ts:43", "modules/client/portable.test.ts:55"],
+    reason: "The test reads the names, the text, the size or the imports of the package's modules.",
+    failures: ["modules/embed/loading.test.ts:31", "modules/client/portable.test.ts:43", "modules/client/portable.test.ts:55"],
   },
   {
     reason: "The test counts a collection's internal keys, which now include `unique/<name>/completed`.",
@@ -30,6 +30,23 @@ export const EXCEPTIONS: readonly Exception[] = [
     failures: [
       "modules/client/counterparts.test.ts: keys would select only the key",
       "modules/client/ttl-leases.test.ts: count would select only the key",
+      "packaging/nest.test.ts: count would select only the key",
     ],
+  },
+  {
+    reason: "The changelog lists it: `limit set` warns if no member compacts, and `doctor` shows a limit that rejects writes as full.",
+    failures: ["modules/cli/ctl/limits.test.ts:55", "modules/cli/ctl/limits.test.ts:151"],
+  },
+  {
+    reason: "The test plants a mutant in the release's sources, which the build replaces.",
+    failures: [
+      "suites/recipes/keyed-jobs.test.ts: it uses none of the files with the fault",
+      "suites/recipes/keyed-jobs.test.ts: cannot be planted",
+      "suites/recipes/ordered-jobs.test.ts: it uses none of the files with the fault",
+    ],
+  },
+  {
+    reason: "Node's own types have changed: `process.disconnect` is optional.",
+    failures: ["suites/examples/examples.test.ts: examples/registry.ts(36,9): error TS2722"],
   },
 ];
