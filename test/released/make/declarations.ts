@@ -34,7 +34,18 @@ export type EntryName = keyof typeof ENTRIES;
 const NAMES = Object.keys(ENTRIES) as EntryName[];
 
 /** Only the package makes their instances. */
-const MADE = new Set(["AuthClient", "ClusterClient", "EtcdClient", "Lease", "MaintenanceClient", "TestCluster", "TestEtcd"]);
+const MADE = new Set([
+  "AuthClient",
+  "ClusterClient",
+  "EtcdClient",
+  "Lease",
+  "LeaseClient",
+  "MaintenanceClient",
+  "View",
+  "Watcher",
+  "TestCluster",
+  "TestEtcd",
+]);
 
 const head = (release: string): string => `/**
  * The types that commit ${release} exports, and their comparison with today's. make/main.ts writes

@@ -1830,7 +1830,7 @@ export interface ClientExports {
   readonly httpJson: (options?: HttpJsonOptions) => Transport;
   readonly keyPath: KeyPath;
   readonly Lease: { readonly prototype: unknown };
-  readonly LeaseClient: { readonly prototype: unknown; new <K>(): LeaseClientMembers<K> };
+  readonly LeaseClient: { readonly prototype: unknown };
   readonly LeaseLostError: {
     readonly prototype: unknown;
     new (
@@ -1880,8 +1880,8 @@ export interface ClientExports {
       readonly else?: F;
     }) => TxnOp<S, F>;
   };
-  readonly View: { readonly prototype: unknown; new <V = string, K = string>(): ViewMembers<V, K> };
-  readonly Watcher: { readonly prototype: unknown; new <V = string, K = string>(): WatcherMembers<V, K> };
+  readonly View: { readonly prototype: unknown };
+  readonly Watcher: { readonly prototype: unknown };
   readonly createClient: (options: ConnectOptions) => holdfast.EtcdClient;
 }
 export interface PrefixLimit {
