@@ -1,10 +1,12 @@
 /** A tool's interface to its process. It is injected so that tests need no real process. */
 
 import { spawn } from "node:child_process";
+import { addAbortListener, once } from "node:events";
 import { constants } from "node:os";
 import { createInterface } from "node:readline";
 import { isatty } from "node:tty";
 import { ExitError } from "./command.ts";
+import { terminate } from "./terminate.ts";
 import { processOutput, type ToolOutput } from "./tool-output.ts";
 
 export type StopSignal = "SIGINT" | "SIGTERM";
@@ -22,9 +24,9 @@ export interface ToolIo extends ToolOutput {
   onSignal(handler: (signal: StopSignal) => void): () => void;
   /**
    * Runs a program with inherited streams and these extra variables. Resolves with its exit status,
-   * and rejects if it cannot start.
+   * and rejects if it cannot start. An abort of `signal` terminates it.
    */
-  runProgram(words: readonly string[], variables: Readonly<Record<string, string>>): Promise<number>;
+  runProgram(words: readonly string[], variables: Readonly<Record<string, string>>, signal?: AbortSignal): Promise<number>;
 }
 
 export interface ToolInput {
@@ -57,14 +59,19 @@ export function processIo(): ToolIo {
         for (const off of handlers) off();
       };
     },
-    runProgram: (words, variables) =>
-      new Promise((resolve, reject) => {
-        const [program = "", ...args] = words;
-        const child = spawn(program, args, { stdio: "inherit", env: { ...process.env, ...variables } });
-        child.once("error", reject);
-        // As in a shell, death by a signal is 128 plus its number.
-        child.once("exit", (status, signal) => resolve(status ?? 128 + (signal === null ? 0 : constants.signals[signal])));
-      }),
+    async runProgram([program = "", ...args], variables, signal) {
+      const child = spawn(program, args, { stdio: "inherit", env: { ...process.env, ...variables } });
+      let terminating: Promise<void> | undefined;
+      using _listener =
+        signal &&
+        addAbortListener(signal, () => {
+          terminating = terminate(child);
+        });
+      const [status, cause] = (await once(child, "exit")) as [number, null] | [null, NodeJS.Signals];
+      await terminating;
+      // As in a shell, death by a signal is 128 plus its number.
+      return status ?? 128 + constants.signals[cause];
+    },
   };
 }
 

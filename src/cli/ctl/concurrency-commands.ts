@@ -131,13 +131,15 @@ async function holdUntilSignal({ ctl, signal }: Run, { session, held, response }
   await session.end();
 }
 
-/** As in etcdctl, the program runs to its end even without the lock. That is no success, though. */
+/** Unlike in etcdctl, the program is terminated when the lock is lost. */
 async function holdForProgram({ client, ctl: { io } }: Run, holder: Holder, program: readonly string[]): Promise<void> {
   const { session, held, response } = holder;
-  const onLost = (): void => logLine(io, "warn", "session expired; the command is still running without the lock", { key: held.key });
+  const onLost = (): void => logLine(io, "warn", "session expired; terminating the command", { key: held.key });
   addAbortListener(held.signal, onLost);
   try {
-    const status = await io.runProgram(program, { ETCD_LOCK_KEY: held.key, ETCD_LOCK_REV: String(response.header?.revision ?? 0) });
+    const variables = { ETCD_LOCK_KEY: held.key, ETCD_LOCK_REV: String(response.header?.revision ?? 0) };
+    const status = await io.runProgram(program, variables, held.signal);
+    if (held.signal.aborted) throw new ExitError(Status.error, "the lock was lost, so the command was terminated");
     if (status !== 0) throw new ExitError(status, `exit status ${status}`);
     if (!(await isStillHeld(client, holder)))
       throw new ExitError(Status.error, "the command succeeded, but the lock was lost while it ran");

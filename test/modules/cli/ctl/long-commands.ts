@@ -92,11 +92,11 @@ export const LONG_COMMANDS: Readonly<Record<string, LongCommand>> = {
     const command = start("lock", TTL, name, "--", "sh", "-c", 'trap "exit 7" USR1; echo $$; while kill -0 $PPID; do sleep 1; done');
     await command.says(/^\d+\n/);
     const keys = outage === "brief" ? 1 : 0;
+    if (keys === 0 && !isEtcdctl) return { during: () => exits(command, 1, "Error: the lock was lost, so the command was terminated\n") };
     return {
       during: () => queued(setting, keys),
       async after() {
         await queued(setting, keys);
-        expect(command.stderr.includes("running without the lock")).toBe(keys === 0 && !isEtcdctl);
         process.kill(Number(command.stdout), "SIGUSR1");
         await exits(command, 7, "Error: exit status 7\n");
       },

@@ -162,6 +162,34 @@ describe("the packed tool", () => {
     expect([(await holder.ended).code, holder.stderr]).toEqual([1, "Error: session expired\n"]);
   });
 
+  it.each([
+    ["SIGTERM", "exit 0"],
+    ["SIGKILL if it ignores SIGTERM", ":"],
+  ])(
+    "ends the command of a lost lock with %s",
+    async (_, onTerm) => {
+      const script = `trap "echo term; ${onTerm}" TERM; echo started; for i in $(seq 150); do sleep 0.1; done; echo finished`;
+      const holder = ctl("lock", "taken", "--", "sh", "-c", script);
+      await holder.says(/started\n/);
+      await server.client.delete("taken/", { prefix: true });
+      expect([(await holder.ended).code, holder.stdout]).toEqual([1, "started\nterm\n"]);
+      expect(holder.stderr).toContain("Error: the lock was lost, so the command was terminated\n");
+    },
+    TEST_MS,
+  );
+
+  it(
+    "also ends the running step of a script whose lock is lost",
+    async () => {
+      const step = 'trap "echo term; exit" TERM; echo started; for i in $(seq 150); do sleep 0.1; done';
+      const holder = ctl("lock", "script", "--", "sh", "-c", `sh -c '${step}'; echo next`);
+      await holder.says(/started\n/);
+      await server.client.delete("script/", { prefix: true });
+      expect([(await holder.ended).code, holder.stdout]).toEqual([1, "started\nterm\n"]);
+    },
+    TEST_MS,
+  );
+
   it("releases the lock if its command cannot start", async () => {
     const holder = ctl("lock", "missing", "nonesuch");
     expect([(await holder.ended).code, holder.stderr]).toEqual([1, 'Error: exec: "nonesuch": executable file not found in $PATH\n']);
@@ -240,7 +268,8 @@ describe("the packed tool", () => {
   it(
     "fails if the lock was lost just before its command succeeded",
     async () => {
-      const locking = ctl("lock", "lost", "--", "sh", "-c", 'trap "exit 0" USR1; echo $$; while kill -0 $PPID; do sleep 0.05; done');
+      const script = 'trap "" TERM; trap "exit 0" USR1; echo $$; while kill -0 $PPID; do sleep 0.05; done';
+      const locking = ctl("lock", "lost", "--", "sh", "-c", script);
       await eventually("the command", () => locking.stdout.endsWith("\n"), 20_000);
       await server.client.leases.revoke((await server.client.range("lost/", { prefix: true })).kvs[0]?.lease ?? 0n);
       process.kill(Number(locking.stdout), "SIGUSR1");
