@@ -31,6 +31,27 @@ function withoutVetoes<O>(ops: readonly O[]): O[] {
   ) as O[];
 }
 
+/** For each veto, a read-only transaction with its condition, nested in those of its branch. */
+function probesIn(ops: readonly unknown[]): TxnOp[] {
+  return (ops as Op[]).flatMap((one) => {
+    if (one.op !== "txn") return [];
+    const empty = { ...one, do: [], else: [] };
+    if (one.veto) return { ...empty, if: one.veto.unless };
+    return (["do", "else"] as const).flatMap((branch) => probesIn(one[branch]).map((probe) => ({ ...empty, [branch]: [probe] })));
+  });
+}
+
+interface Outcome {
+  readonly succeeded: boolean;
+  readonly results: readonly unknown[];
+}
+
+function throwIfVetoed(probe: TxnOp, { succeeded, results }: Outcome): void {
+  if (probe.veto && !succeeded) throw probe.veto.error();
+  const [nested] = succeeded ? probe.do : probe.else;
+  if (nested) throwIfVetoed(nested as TxnOp, results[0] as Outcome);
+}
+
 /**
  * Throws the error of the veto that has rejected a transaction. If the vetoes exceed the limit on
  * operations, they are checked before the commit instead.
@@ -38,14 +59,12 @@ function withoutVetoes<O>(ops: readonly O[]): O[] {
 export function withVetoes<V, K>(send: TxnRunner<V, K>): TxnRunner<V, K> {
   return (conditions, success, failure, options) =>
     send(conditions, success, failure, options).catch(async (error: unknown) => {
-      const operations = isRpcError(error, "key-not-found") || isRpcError(error, "too-many-ops") ? vetoesIn([...success, ...failure]) : [];
-      if (operations.length === 0) throw error;
-      const check = async (one: TxnOp): Promise<void> => {
-        const { unless, error: rejection } = one.veto as Veto;
-        const { results } = await send([], [{ ...one, if: unless, do: [], else: [], veto: undefined }], [], options);
-        if (!(results[0] as { readonly succeeded: boolean }).succeeded) throw rejection();
-      };
-      await Promise.all(operations.map(check));
+      const whole = { op: "txn", if: conditions, do: success, else: failure };
+      const probes = isRpcError(error, "key-not-found") || isRpcError(error, "too-many-ops") ? probesIn([whole]) : [];
+      if (probes.length === 0) throw error;
+      const check = async (probe: TxnOp): Promise<void> =>
+        throwIfVetoed(probe, await send(conditions, probe.do as Op<V, K>[], probe.else as Op<V, K>[], options));
+      await Promise.all(probes.map(check));
       return send(conditions, withoutVetoes(success), withoutVetoes(failure), options);
     });
 }

@@ -1,7 +1,7 @@
 /** Jobs by their IDs: lookups that do not scan the queue, and duplicates that a caller can detect. */
 import { describe, expect, it } from "vitest";
 import { stm, WorkQueue } from "../../../src/client/concurrency/index.ts";
-import { type EtcdClient, op } from "../../../src/client/index.ts";
+import { compare, type EtcdClient, type Op, op } from "../../../src/client/index.ts";
 import { startTestEtcd, type TestEtcd } from "../../../src/testing/index.ts";
 import { eventually } from "../../support/waiting.ts";
 import { faultyClient } from "./support.ts";
@@ -197,6 +197,10 @@ describe("addOp with an ID that is in use", { timeout: 60_000 }, () => {
     expect(await reasonOf(stm(client, (tx) => tx.do(op.put("shop/order", new Uint8Array()), dead)))).toBe("job-exists");
     expect(await client.count("shop/", { prefix: true })).toBe(0);
     expect(await reasonOf(order.else(dead).commit())).toBe("committed");
+    expect(await reasonOf(order.else(dead, ...many).commit())).toBe("committed");
+    const nested = (branches: { do: Op[] } | { else: Op[] }): Promise<string> =>
+      reasonOf(order.do(op.txn({ if: [compare.exists("order")], ...branches }), ...many.slice(3)).commit());
+    expect([await nested({ do: [dead] }), await nested({ else: [dead] })]).toEqual(["job-exists", "committed"]);
     await queue.discard("dead");
     await order.do(dead).commit();
     expect([(await queue.get("dead"))?.value, (await queue.get("waiting"))?.value]).toEqual(["second", "first"]);
