@@ -74,7 +74,7 @@ export const COLLECTION_MUTANTS: readonly Mutant[] = [
   {
     name: "range-misses-a-pending-phantom",
     breaks: "a transaction fails if a program without the index writes into its range",
-    edits: [{ file: `${FOLDER}/unlisted.ts`, from: "this.requireNoNewMarks(index, revision);", to: "" }],
+    edits: [{ file: `${FOLDER}/unlisted.ts`, from: "this.#scope.requireNoPuts(index.pending, endOf(index.skipped), revision);", to: "" }],
   },
   {
     name: "live-list-keeps-a-record",

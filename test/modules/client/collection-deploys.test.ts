@@ -37,6 +37,22 @@ describe("a range in a transaction", { timeout: 60_000 }, () => {
     }
   });
 
+  it.each(["before", "after"])("reports no place as free beside an undecodable record from %s the backfill", async (when) => {
+    const client = await started();
+    const [old, next] = [withoutIndex(client), open(client, narrow)];
+    if (when === "after") await next.indexed();
+    await old.put(held(1));
+    const read = async (replace = false) =>
+      stm(client, async (tx) => {
+        if (replace) await next.in(tx).put(booked(1));
+        return next.in(tx).range(roomA);
+      });
+    await expect(read()).rejects.toMatchObject({ reason: "undecodable" });
+    await next.indexed();
+    await expect(read()).rejects.toMatchObject({ reason: "undecodable" });
+    expect([(await read(true)).value, (await read()).value]).toEqual([[booked(1)], [booked(1)]]);
+  });
+
   it("stops retrying beside a busy replica without the index, and says why", async () => {
     const server = await startEtcd({ inMemory: true, listenClientUrls: [], listenPeerUrls: [] });
     onTestFinished(() => server.close());

@@ -11,13 +11,14 @@
  *
  * An undecodable record in the range is an error, because its place is not free. If it has no
  * entry, its place is the one that another version of the index gives it, as in `unique-keys.ts`.
+ * If no version has placed it, it may belong anywhere, and is an error in every range.
  */
 import { utf8Bytes } from "../../../base/bytes/bytes.ts";
 import { InvalidUseError } from "../../errors.ts";
 import { counter } from "../../requests.ts";
 import { RANGE_KEYS_MAX } from "../stm-attempt.ts";
 import { compareKeys } from "./key-range.ts";
-import type { Index } from "./layout.ts";
+import { endOf, type Index } from "./layout.ts";
 import type { RecordWrites } from "./record-writes.ts";
 import { Selection } from "./selection.ts";
 import type { Services } from "./services.ts";
@@ -76,22 +77,26 @@ export async function idsInRange<T>(services: Services<T>, writes: RecordWrites<
   }
 }
 
-/** The entries that other versions give the undecodable records with a mark, as keys of `index`. */
-async function undecodableInOtherVersions<T>(
+/**
+ * The entries that other versions give the undecodable records with a mark, as keys of `index`.
+ * @throws UndecodableError for such a record without any
+ */
+function undecodableInOtherVersions<T>(
   { stored }: Services<T>,
   writes: RecordWrites<T>,
   index: Index<T>,
   written: readonly string[],
 ): Promise<{ key: string; error: unknown }[]> {
   const { client, layout } = stored;
-  const isVersion = (key: string, folder: string): boolean => key.startsWith(`${folder}${index.name}.`);
-  if (!(await writes.registered()).some((key) => key !== index.registration && isVersion(key, layout.registrations))) return [];
+  const isVersion = (key: string): boolean => key.startsWith(`${layout.indexFolders}${index.name}.`);
   return writes.scope.attempt.peek(async (options) => {
+    const marks = await client.keys(index.pending, { ...options, end: endOf(index.skipped), limit: 1 });
+    // With "repeatable-reads", later reads are at a later revision.
+    writes.unlisted.requireNoNewMarks(index, options.revision || marks.revision);
+    if (marks.keys.length === 0) return [];
     const found: { key: string; error: unknown }[] = [];
     for (const folder of [index.pending, index.skipped])
-      for await (const { kvs, revision } of client.pages(folder, { ...options, prefix: true })) {
-        // With "repeatable-reads", later reads are at a later revision.
-        writes.unlisted.requireNoNewMarks(index, options.revision || revision);
+      for await (const { kvs } of client.pages(folder, { ...options, prefix: true })) {
         const ids = kvs.map(({ key }) => key.slice(folder.length)).filter((id) => !written.includes(id));
         const [values, owned] = await Promise.all([
           stored.values(ids, options),
@@ -103,8 +108,13 @@ async function undecodableInOtherVersions<T>(
         for (const [at, id] of ids.entries()) {
           const place = values[at] && stored.placeOf(index, id, values[at]);
           if (place === undefined || isPlaced(place)) continue;
-          for (const key of layout.ownedKeys(owned[at]?.value).filter((one) => isVersion(one, layout.indexFolders)))
-            found.push({ key: index.folder + key.slice(key.indexOf("/", layout.indexFolders.length) + 1), error: place.error });
+          const entries = layout
+            .ownedKeys(owned[at]?.value)
+            .filter(isVersion)
+            .map((key) => index.folder + key.slice(key.indexOf("/", layout.indexFolders.length) + 1))
+            .filter((key) => key.startsWith(index.entries));
+          if (entries.length === 0) throw place.error;
+          for (const key of entries) found.push({ key, error: place.error });
         }
       }
     return found;
