@@ -22,9 +22,10 @@ function laggingMember() {
     admit: () => undefined,
     access,
     state: { lessor, store: { revision: 1 } },
-    caughtUp: async () => keys.push("key"),
+    // It does not even know that the grant is committed.
+    caughtUp: async () => undefined,
     deadline: () => ({ done: () => undefined }),
-    linearizable: () => undefined,
+    linearizable: async () => keys.push("key"),
     scheduler: { slicer: () => SLICER },
     memberId: 1n,
     leader: 1n,
