@@ -1,11 +1,15 @@
 /** The proxy's KV service. Serializable reads are cached, and everything else is forwarded. */
 import * as api from "../api/index.ts";
-import { EMPTY_BYTES } from "../base/bytes/bytes.ts";
+import { EMPTY_BYTES, keyStringOf } from "../base/bytes/bytes.ts";
+import { EtcdError, GrpcCode } from "../base/errors.ts";
+import { LIMITS_FOLDER } from "../base/prefix-limit.ts";
 import type { Services } from "../server/index.ts";
 import type { Namespace } from "./namespace.ts";
 import type { RangeCache } from "./range-cache.ts";
 import type { Reads } from "./reads.ts";
 import type { Upstream } from "./upstream.ts";
+
+const LIMIT_IN_NAMESPACE = "holdfast: a proxy with --namespace cannot set a limit; set it on a member, with the whole prefix";
 
 export interface KvParts {
   readonly upstream: Upstream;
@@ -51,6 +55,9 @@ export function createKvProxy({ upstream, namespace, cache, reads }: KvParts): S
       }
     },
     async put(request, context) {
+      // Translating the key instead would let a client raise the limit of its own namespace.
+      if (!namespace.empty && keyStringOf(request.key).startsWith(LIMITS_FOLDER))
+        throw new EtcdError("invalid-use", GrpcCode.InvalidArgument, LIMIT_IN_NAMESPACE);
       const inside = namespace.request(request);
       const write = (): Promise<api.PutResponse> => upstream.call(api.KvService.put, inside, context, "write");
       return namespace.putResponse(await writing([{ key: inside.key, rangeEnd: EMPTY_BYTES }], write));

@@ -119,6 +119,12 @@ describe("the gRPC proxy", () => {
     for (const prefix of limited) await client.maintenance.removeLimit(prefix);
   });
 
+  it("rejects a limit, which would have no effect below its namespace", async () => {
+    await using way = await proxyTo(etcd().endpoints, { namespace: "unlimited/" });
+    await expect(way.connect().maintenance.setLimit("a/", { keys: 1 })).rejects.toThrow("--namespace");
+    expect(await etcd().client.count("unlimited/", { prefix: true })).toBe(0);
+  });
+
   it("shows clients the keys below its namespace, and no others", async () => {
     await using way = await proxyTo(etcd().endpoints, { namespace: "ns/" });
     const client = way.connect();
