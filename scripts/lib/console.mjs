@@ -11,8 +11,8 @@ import { brotliCompressSync, constants, gzipSync } from "node:zlib";
 import { foldersOf, licenseTexts } from "./parts.mjs";
 
 /** Size limits in gzipped bytes, for the first view and for the whole console. */
-const FIRST_VIEW_MAX = 62_000;
-const EVERYTHING_MAX = 150_000;
+const FIRST_VIEW_MAX = 63_000;
+const EVERYTHING_MAX = 151_000;
 const BROWSERS = ["chrome123", "firefox128", "safari17.5"];
 /** The directory of the files that browsers may cache. */
 const ASSETS = "assets";

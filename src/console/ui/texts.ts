@@ -53,13 +53,15 @@ export const texts = {
   withoutLease: "Write without a lease",
   leaveDeleted: "Leave deleted",
   undo: "Undo",
-  undone: { all: "Undone", part: "Partly undone", none: "Not undone" },
+  undone: { all: "Undone", part: "Partly undone", none: "Not undone", unknown: "Possibly undone" },
   ownedKey:
     "This key belonged to a lock, an election, a service registration, a worker or a schedule. Only its client can create it again.",
   indexKey: "This belongs to a collection's indexes, which follow its records. Change the records instead.",
   undoing: "Undoing …",
   notUndone: "Cannot undo: the key has been modified since.",
   undoCompacted: "The history has been compacted, so this deletion can no longer be undone.",
+  undoUnconfirmed: "A response was lost, so this may be another client's change. It cannot be undone.",
+  undoInDoubt: "A response was lost, so this undo may have restored them.",
   did: {
     created: (key: string) => `${key} created`,
     changed: (key: string) => `${key} updated`,
@@ -238,6 +240,10 @@ export const texts = {
   leftOut: (keys: number) => `Left out ${plural(keys, "key")} of locks, elections, service registrations, schedules and finished jobs.`,
   leftOutIndexes: (keys: number) => `Left out ${plural(keys, "key")} of indexes, which their programs fill again.`,
   skippedRewritten: (keys: number) => `Skipped ${plural(keys, "key")} that had already been restored or rewritten.`,
+  skippedDuplicates: (records: number) => `Skipped ${plural(records, "record")} to keep a unique index right, such as`,
+  restoredNewer: (key: ByteText) => `Another client wrote and deleted ${shown(key)} meanwhile. It now has that client's value.`,
+  restoredOlder: (key: ByteText) => `${shown(key)} was restored, but may have an older value than its last. Check its history.`,
+  moreRaces: (keys: number) => `Check ${count(keys)} more on the Changes page.`,
   restoreInterrupted: (keys: number) => `Interrupted after restoring at least ${plural(keys, "key")}. Try again to restore the rest.`,
   skippedExpired: (keys: number) => `Skipped ${plural(keys, "key")} whose lease has ended.`,
   nothingDeleted: (revision: string, isFiltered: boolean) =>

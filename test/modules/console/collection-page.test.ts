@@ -46,6 +46,7 @@ describe("a collection in the console", { timeout: 120_000 }, () => {
       await page.page.getByRole("textbox", { name: "New value" }).fill('{"id":"u1","email":"9"}');
       await page.press("Control+s");
       await button(page, "Save").click();
+      await button(page, "Write unchecked").click();
       await becomes(key, '{"id":"u1","email":"9"}');
       for (const one of [key, "edit/owned/u1", "edit/index/email.1.unique/pending/u1"])
         expect((await shared.client.get(one))?.lease).toBe(lease);
@@ -101,6 +102,107 @@ describe("a collection in the console", { timeout: 120_000 }, () => {
       expect(await emails()).toEqual([]);
       await button(page, "Undo u").click();
       await page.sees(/^3 keys restored\.$/);
+      expect(await emails()).toEqual(["1", "2", "3"]);
+    });
+  });
+
+  async function save(page: ConsolePage, value: object): Promise<void> {
+    await button(page, "Edit").click();
+    await page.page.getByRole("textbox", { name: "New value" }).fill(JSON.stringify(value));
+    await page.press("Control+s");
+    await button(page, "Save").click();
+  }
+
+  async function restoreAll(page: ConsolePage): Promise<void> {
+    await button(page, "Restore all …").click();
+    await page.page.getByRole("dialog").locator("[type=submit]").click();
+  }
+
+  it("rejects an edit that takes another record's unique key", async () => {
+    const { emails } = await filled("taken");
+    await use("#/keys/?key=taken/records/u1", async (page) => {
+      await save(page, { id: "u1", email: "2" });
+      await page.sees(/Not written.*The record u2 has the same key in the unique index email/);
+      expect(await emails()).toEqual(["1", "2", "3"]);
+    });
+  });
+
+  it.each(["edit", "creation"])("says that it cannot check the unique key of a new value: %s", async (what) => {
+    const { emails } = await filled(`new-${what}`);
+    await use(`#/keys/?key=new-${what}/records/u1`, async (page) => {
+      // The key function could be `alias ?? email`.
+      if (what === "edit") await save(page, { id: "u1", email: "1", alias: "2" });
+      else {
+        await button(page, "New key").click();
+        await page.page.getByRole("textbox", { name: "Key", exact: true }).fill(`new-${what}/records/u4`);
+        await page.page.getByRole("textbox", { name: "Value" }).fill('{"id":"u4","email":"2"}');
+        await button(page, "Create").click();
+      }
+      await page.sees(/cannot check the unique index email.*DuplicateError/);
+      await button(page, "Do not write").click();
+      await page.sees("Not written");
+      expect(page.calls).not.toContain("call/kv/txn");
+      expect(await emails()).toEqual(["1", "2", "3"]);
+    });
+  });
+
+  it.each(["before", "during"])("skips a record whose unique key is taken %s its restore", async (when) => {
+    const { users, emails } = await filled(when);
+    for (const id of ["u1", "u2"]) await users.delete(id);
+    const take = () => users.put({ id: "u4", email: "1" });
+    await use(`#/keys/${when}/records/?view=bin`, async (page) => {
+      let taken = when === "before" ? take() : undefined;
+      await taken;
+      await page.page.route("**/kv/txn", async (route) => {
+        if (route.request().postData()?.includes("request_put")) taken ??= take();
+        await taken;
+        await route.continue();
+      });
+      await restoreAll(page);
+      await page.sees(/1 key restored\. Skipped 1 record.*The record u4 has the same key/);
+      expect(await emails()).toEqual(["1", "2", "3"]);
+    });
+  });
+
+  it.each(["", "records/"])("restores one of two deleted records with the same unique key after deleting '%s'", async (folder) => {
+    const name = `twice${folder.length}`;
+    const { users, emails } = await filled(name);
+    await users.delete("u1");
+    await users.put({ id: "u4", email: "1" });
+    await use(`#/keys/${name}/${folder}?view=bin`, async (page) => {
+      await deleteFolder(page, `${name}/${folder}`);
+      await page.sees("keys deleted");
+      await restoreAll(page);
+      await page.sees("Skipped 1 record");
+      expect(await emails()).toEqual(["1", "2", "3"]);
+    });
+  });
+
+  it("asks before a restore while another record has no entry yet", async () => {
+    const { users, emails } = await filled("unlisted");
+    await users.delete("u1");
+    const withoutIndex = new Collection(shared.client, "unlisted", { codec: json<{ id: string; email: string }>(), id: ({ id }) => id });
+    await withoutIndex.put({ id: "u4", email: "1" });
+    await use("#/keys/unlisted/records/?view=bin", async (page) => {
+      await restoreAll(page);
+      await button(page, "Do not write").click();
+      await page.sees("0 keys restored. Skipped 1 record");
+      expect(await emails()).toEqual(["1", "2", "3"]);
+    });
+  });
+
+  it("rejects an undo and an old version whose unique key is taken", async () => {
+    const { users, emails } = await filled("back");
+    await use("#/keys/?key=back/records/u1", async (page) => {
+      await button(page, "Delete").click();
+      await page.page.getByRole("dialog").getByRole("button", { name: "Delete" }).click();
+      await page.sees("records/u1 deleted");
+      await users.put({ id: "u4", email: "1" });
+      await button(page, "Undo u").click();
+      await page.sees(page.page.locator(".notice").getByText("The record u4 has the same key"));
+      await page.page.locator(".history .row", { hasText: "23 B" }).click();
+      await button(page, "Restore this version").click();
+      await page.sees(page.page.locator(".history").getByText("The record u4 has the same key"));
       expect(await emails()).toEqual(["1", "2", "3"]);
     });
   });

@@ -114,15 +114,37 @@ describe("the console writes only what the user has seen", { timeout: 120_000 },
     });
   });
 
-  it.each(["before", "during"])("does not undo a deletion if the key is rewritten %s the undo", async (when) => {
-    await shared.client.put(when, "older");
-    await use(`#/keys/?key=${when}`, async (page) => {
+  it.each([
+    ["rewritten", "the key has been modified since"],
+    ["forgotten", "can no longer be undone"],
+  ])("does not undo the deletion of a key that was %s since", async (key, reason) => {
+    await shared.client.put(key, "older");
+    await use(`#/keys/?key=${key}`, async (page) => {
       await deleteKey(page);
-      await (when === "before" ? writeAndDelete(when) : raceWith(page, when));
+      await writeAndDelete(key);
+      if (key === "forgotten") await shared.client.compact(await shared.client.revision());
       await page.press("u");
-      await page.sees("the key has been modified since");
-      expect(await valueAt(when)).toBeUndefined();
-      if (when === "before") expect(page.calls.filter((name) => name === "call/kv/txn")).toHaveLength(1);
+      await page.sees(reason);
+      expect(await valueAt(key)).toBeUndefined();
+      expect(page.calls.filter((name) => name === "call/kv/txn")).toHaveLength(1);
+    });
+  });
+
+  it.each([
+    ["overtaken", "newer", "has that client's value"],
+    ["interrupted", "older", "may have an older value"],
+  ])("says which value an %s undo leaves after a race", async (key, value, message) => {
+    await shared.client.put(key, "older");
+    await use(`#/keys/?key=${key}`, async (page) => {
+      await deleteKey(page);
+      await raceWith(page, key);
+      if (key === "interrupted")
+        await page.page.route("**/kv/txn", (route) =>
+          route.request().postData()?.includes(btoa("newer")) ? route.abort() : route.fallback(),
+        );
+      await page.press("u");
+      await page.sees(message);
+      expect(await valueAt(key)).toBe(value);
     });
   });
 
@@ -141,39 +163,60 @@ describe("the console writes only what the user has seen", { timeout: 120_000 },
     });
   });
 
-  it("leaves a key deleted that is rewritten during its restore", async () => {
+  it("restores the last value of a key that is rewritten during its restore, and deletes nothing", async () => {
     await putAll(shared.client, ["race/a", "race/b"], "older");
     await shared.client.delete("race/", { prefix: true });
     await use("#/keys/race/?view=bin", async (page) => {
       await raceWith(page, "race/a");
       await button(page, "Restore all …").click();
       await button(page, "Restore 2 keys").click();
-      await page.sees("1 key restored. Skipped 1 key");
-      expect([await valueAt("race/a"), await valueAt("race/b")]).toEqual([undefined, "older"]);
-      await button(page, "Restore all …").click();
-      await button(page, "Restore 1 key").click();
-      await page.sees(/1 key restored\.$/);
-      expect(await valueAt("race/a")).toBe("newer");
+      await page.sees(/2 keys restored\..*race\/a.*has that client's value/);
+      expect(await shared.client.get("race/a")).toMatchObject({ value: "newer", version: 2 });
+      expect(await valueAt("race/b")).toBe("older");
     });
   });
 
-  it("recognizes its own save and deletion after a lost response, and can undo them", async () => {
+  it("shows the result of a save and a deletion after a lost response", async () => {
     await shared.client.put("lost", "one");
     await use("#/keys/?key=lost", async (page) => {
       await draft(page, "two");
       await page.press("Control+s");
       await loseResponse(page);
       await button(page, "Save").click();
-      await page.sees("lost updated");
+      await page.sees(/lost updated.*cannot be undone/);
       await page.sees(page.page.getByRole("region", { name: "Value" }).getByText("two"));
       await loseResponse(page);
-      await deleteKey(page);
-      await page.sees("lost deleted");
+      await button(page, "Delete").click();
+      await page.page.getByRole("dialog").getByRole("button", { name: "Delete" }).click();
+      await page.sees(/lost deleted.*cannot be undone/);
+    });
+  });
+
+  it("offers no undo for another client's equal write after a dropped save", async () => {
+    await shared.client.put("equal", "one");
+    await use("#/keys/?key=equal", async (page) => {
+      await draft(page, "two");
+      await page.press("Control+s");
+      await page.page.route("**/kv/txn", (route) => shared.client.put("equal", "two").then(() => route.abort()), { times: 1 });
+      await button(page, "Save").click();
+      await page.sees("equal updated");
+      expect(await button(page, "Undo u").count()).toBe(0);
+    });
+  });
+
+  it("does not call a folder's undo with a lost response not undone", async () => {
+    await putAll(shared.client, ["doubt/a", "doubt/b"]);
+    await use("#/keys/doubt/", async (page) => {
+      await deleteFolder(page, "doubt/");
+      await page.sees("2 keys deleted");
+      await page.page.route("**/kv/txn", (route) =>
+        route.request().postData()?.includes("request_put") ? route.fetch().then(() => route.abort()) : route.continue(),
+      );
       await page.press("u");
-      await page.sees(/lost deleted.*Undone/);
-      await page.press("u");
-      await page.sees(/lost updated.*Undone/);
-      expect(await valueAt("lost")).toBe("one");
+      await page.sees("Connection failed.");
+      await button(page, "Undo u").click();
+      await page.sees(/response was lost.*Possibly undone/);
+      expect(await valueAt("doubt/a")).toBe("v");
     });
   });
 

@@ -20,8 +20,9 @@ interface Attempt {
 export function Notices() {
   const compacted = BigInt(about.value?.compactRevision ?? -1);
   const last = done.value.at(-1);
-  // Only a folder's old values are read from the history. The page holds those of single keys.
-  const isCompacted = last?.what === "deleted-folder" && BigInt(last.revision) <= compacted;
+  const revision = last?.revision;
+  // Only the history shows whether a deleted key has been written and deleted again.
+  const isCompacted = revision !== undefined && last?.what.startsWith("deleted") && BigInt(revision) <= compacted;
   const [attempt, setAttempt] = useState<Attempt | undefined>(undefined);
   // The result takes the place of the button, so a double click cannot undo the previous write too.
   const finished = attempt?.remaining === done.value ? attempt : undefined;
@@ -32,11 +33,11 @@ export function Notices() {
       setAttempt(undefined);
       return;
     }
-    if (last === undefined || isCompacted || !allowWriting.peek()) return;
+    if (last === undefined || revision === undefined || isCompacted || !allowWriting.peek()) return;
     whenUnlocked(() =>
       run(async () => {
         setAttempt({ entry: last });
-        const result = await last.undo(last.revision);
+        const result = await last.undo(revision);
         if (result.error !== undefined) {
           setAttempt({ entry: last, result });
           throw result.error;
@@ -63,8 +64,8 @@ export function Notices() {
           </span>
           {finished !== undefined ? (
             <strong>{result && texts.undone[result.extent]}</strong>
-          ) : isCompacted ? (
-            <span>{texts.undoCompacted}</span>
+          ) : isCompacted || revision === undefined ? (
+            <span>{isCompacted ? texts.undoCompacted : texts.undoUnconfirmed}</span>
           ) : (
             <button type="button" disabled={isBusy || !allowWriting.value} onClick={undo}>
               {isBusy ? texts.undoing : texts.undo} <kbd>u</kbd>

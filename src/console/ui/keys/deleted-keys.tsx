@@ -68,7 +68,7 @@ export function DeletedKeys({ prefix, generation }: { readonly prefix: ByteText;
     }
     setPicked(next);
   };
-  const isSuccess = outcome !== undefined && outcome.restored > 0 && outcome.error === undefined;
+  const isSuccess = outcome !== undefined && outcome.restored > 0 && outcome.error === undefined && outcome.races.length === 0;
   const isIdle = allowWriting.value && mayWriteSome(allBelow(prefix)) && !action.isBusy;
 
   return (

@@ -93,7 +93,8 @@ function Version({ bytes, revision, current, reload }: VersionProps) {
   const [attempt, setAttempt] = useState<{ readonly over: StoredKey | undefined; readonly written: boolean } | undefined>(undefined);
   if (found === undefined) return <ErrorMessage error={error} />;
   const restore = async (): Promise<void> => {
-    const { written } = await (current === undefined ? createKey(bytes, found.value, found.lease) : changeKey(current, found.value));
+    const { value, lease } = found;
+    const { written } = await (current === undefined ? createKey(bytes, value, lease, revision) : changeKey(current, value, revision));
     setAttempt({ over: current, written });
     reload();
   };

@@ -1,17 +1,21 @@
 /** Finds and restores the deleted keys under a prefix. */
-import { type ByteText, fromBase64, toBase64 } from "../bytes/byte-text.ts";
+import { type ByteText, fromBase64, shown, toBase64 } from "../bytes/byte-text.ts";
 import { commonEdges } from "../bytes/draft.ts";
 import type { DeletedKey } from "../contract.ts";
 import { about } from "../member/about.ts";
 import { CallError, call } from "../member/calls.ts";
 import {
   broughtBack,
+  catchUp,
   confirmWithoutLease,
+  isInDoubt,
+  newUniqueCheck,
   putAllIfAbsent,
   putIfAbsent,
   readVersions,
-  retractIfRewritten,
+  revisionBefore,
   type StoredKey,
+  UNIQUE_KEY,
   type Undone,
   undoRule,
 } from "../member/writes.ts";
@@ -27,19 +31,27 @@ export interface Restored {
   readonly ofIndexes: number;
   /** The number of keys whose lease has ended, and that the user did not want without one. */
   readonly expired: number;
+  /** For each record that was skipped for its unique keys, the reason. */
+  readonly duplicates: readonly string[];
+  /** For each key that another client wrote during its restore, what became of it. */
+  readonly races: readonly string[];
   /** Set if a failure has interrupted the restore. The failed request may have restored more keys. */
   readonly error?: unknown;
 }
 
-export function describeRestored({ restored, rewritten, leftOut, ofIndexes, expired, error }: Restored): string {
-  if (error !== undefined) return texts.restoreInterrupted(restored);
+const RACES_SHOWN = 10;
+
+export function describeRestored({ restored, rewritten, leftOut, ofIndexes, expired, duplicates, races, error }: Restored): string {
+  const raced = [...races.slice(0, RACES_SHOWN), ...(races.length > RACES_SHOWN ? [texts.moreRaces(races.length - RACES_SHOWN)] : [])];
+  if (error !== undefined) return [texts.restoreInterrupted(restored), ...raced].join(" ");
   const skipped = [
-    rewritten > 0 && texts.skippedRewritten(rewritten),
+    duplicates.length > 0 && `${texts.skippedDuplicates(duplicates.length)} ${duplicates[0]}`,
     leftOut > 0 && texts.leftOut(leftOut),
     ofIndexes > 0 && texts.leftOutIndexes(ofIndexes),
     expired > 0 && texts.skippedExpired(expired),
+    rewritten > 0 && texts.skippedRewritten(rewritten),
   ];
-  return [texts.restored(restored), ...skipped].filter(Boolean).join(" ");
+  return [texts.restored(restored), ...raced, ...skipped].filter(Boolean).join(" ");
 }
 
 /**
@@ -107,6 +119,12 @@ function* batches(keys: readonly DeletedKey[]): Generator<readonly DeletedKey[]>
   if (batch.length > 0) yield batch;
 }
 
+/** The message of a put that a unique index rejects. Throws other errors. */
+function asRejection(error: unknown): string {
+  if (error instanceof CallError && error.reason === UNIQUE_KEY) return error.message;
+  throw error;
+}
+
 /**
  * Restores the chosen keys with their last values and leases, except those that the undo rule
  * leaves out. The user decides about keys whose lease has ended. Reports the number restored so far.
@@ -118,6 +136,8 @@ export async function restoreData(
 ): Promise<Restored> {
   const { planUndo, targetOf, blockingOf, isIndexKey } = await undoRule();
   let [restored, rewritten, ofIndexes] = [0, 0, 0];
+  const [duplicates, races]: [string[], string[]] = [[], []];
+  const check = await newUniqueCheck();
   /** Returns the keys whose lease has ended. */
   const write = async (keys: readonly DeletedKey[], keepsLeases: boolean): Promise<DeletedKey[]> => {
     if (keys.length === 0) return [];
@@ -128,19 +148,25 @@ export async function restoreData(
     const unchanged = keys.filter(({ revision }, at) => revision === latest[at]?.revision);
     rewritten += keys.length - unchanged.length;
     for (const batch of batches(unchanged)) {
-      const versions = await readVersions(batch.map(({ revision, last }) => ({ key: last.key, revision: String(BigInt(revision) - 1n) })));
+      const heldAt = new Map(batch.map(({ revision, last }) => [last.key, revisionBefore(revision)]));
+      const versions = await readVersions([...heldAt].map(([key, revision]) => ({ key, revision })));
       const data = versions.filter(({ key, value }) => !isIndexKey(key, value));
       ofIndexes += versions.length - data.length;
       const puts = data.map((version) => {
         const [key, { value }] = [targetOf(toBase64(version.key), version.modRevision), version];
-        return { version, key, value, lease: keepsLeases ? version.lease : "0", blocks: blockingOf(key, value) };
+        const lease = keepsLeases ? version.lease : "0";
+        return { version, key, value, lease, heldAt: heldAt.get(toBase64(version.key)), check, blocks: blockingOf(key, value) };
       });
       const together = puts.some(({ blocks }) => blocks.length > 0) ? undefined : await putAllIfAbsent(puts);
-      const written = new Map<string, { version: StoredKey; target: ByteText; writtenAt: string }>();
+      const written = new Map<string, { version: StoredKey; target: ByteText; writtenAt: string | undefined }>();
       for (const one of puts) {
         // Otherwise write key by key, so that one key does not block the others.
-        const outcome = together === undefined ? await putIfAbsent(one, ...one.blocks) : ({ written: true, revision: together } as const);
-        if (outcome === undefined) expired.push(...batch.filter(({ last }) => last.key === toBase64(one.version.key)));
+        const outcome =
+          together === undefined
+            ? await putIfAbsent(one, ...one.blocks).catch(asRejection)
+            : ({ written: true, revision: together } as const);
+        if (typeof outcome === "string") duplicates.push(`${shown(one.key)}: ${outcome}`);
+        else if (outcome === undefined) expired.push(...batch.filter(({ last }) => last.key === toBase64(one.version.key)));
         else if (outcome.written) {
           restored += 1;
           written.set(toBase64(one.version.key), { version: one.version, target: one.key, writtenAt: outcome.revision });
@@ -151,11 +177,11 @@ export async function restoreData(
       for (const { last, revision: deletedAt } of batch) {
         const one = written.get(last.key);
         if (one === undefined) continue;
-        const isSuspect = allPuts.get(last.key)?.some((at) => at > BigInt(deletedAt) && at < BigInt(one.writtenAt));
-        if (isSuspect && (await retractIfRewritten({ ...one, key: one.version.key, deletedAt }))) {
-          restored -= 1;
-          rewritten += 1;
-        } else broughtBack(one.version, one.writtenAt);
+        const { version, writtenAt } = one;
+        const isSuspect = writtenAt === undefined || allPuts.get(last.key)?.some((at) => at > BigInt(deletedAt) && at < BigInt(writtenAt));
+        const race = isSuspect ? await catchUp({ ...one, key: version.key, deletedAt, check }) : undefined;
+        if (race === undefined) broughtBack(version, writtenAt);
+        else races.push(race);
       }
       onProgress(restored);
     }
@@ -163,7 +189,15 @@ export async function restoreData(
   };
   const planned = planUndo(chosen, all);
   const alive = planned.filter(({ leaseGone }) => !leaseGone);
-  const result = (expired: number): Restored => ({ restored, rewritten, leftOut: chosen.length - planned.length, ofIndexes, expired });
+  const result = (expired: number): Restored => ({
+    restored,
+    rewritten,
+    leftOut: chosen.length - planned.length,
+    ofIndexes,
+    expired,
+    duplicates,
+    races,
+  });
   try {
     const expired = [...planned.filter(({ leaseGone }) => leaseGone), ...(await write(alive, true))];
     const isWanted = expired.length > 0 && (await confirmWithoutLease(expired.length));
@@ -178,18 +212,30 @@ export async function restoreData(
 /** Returns the undo of a revision that deleted `count` keys. Its result includes earlier attempts. */
 export function undoOfDeletion(prefix: ByteText, revision: string, count: number): () => Promise<Undone> {
   let restored = 0;
+  /** Whether an attempt may have restored keys that it could not count. */
+  let isUncertain = false;
+  const extent = (missing: number): Undone["extent"] =>
+    missing <= 0 && restored > 0 ? "all" : isUncertain ? "unknown" : restored === 0 ? "none" : "part";
   return async () => {
     try {
       // If the deletion is compacted, this fails. The list of deleted keys would only be empty.
-      await call("keys", { prefix: toBase64(prefix), revision: String(BigInt(revision) - 1n), limit: 1 });
+      await call("keys", { prefix: toBase64(prefix), revision: revisionBefore(revision), limit: 1 });
     } catch (error) {
       if (!(error instanceof CallError && error.reason === "compacted")) throw error;
-      return { extent: restored === 0 ? "none" : "part", details: texts.undoCompacted };
+      return { extent: extent(count), details: texts.undoCompacted };
     }
-    const result = await restoreData(await allDeleted(prefix, revision), () => undefined);
+    const result = await restoreData(await allDeleted(prefix, revision), () => undefined).catch((error: unknown) => {
+      isUncertain ||= isInDoubt(error);
+      throw error;
+    });
+    isUncertain ||= isInDoubt(result.error);
     restored += result.restored;
     const missing = count - restored - result.ofIndexes;
-    const details = describeRestored({ ...result, restored, rewritten: missing - result.leftOut - result.expired });
-    return { extent: restored === 0 ? "none" : missing > 0 ? "part" : "all", details, error: result.error };
+    const rewritten = missing - result.leftOut - result.expired - result.duplicates.length;
+    // This attempt has seen the fate of every key.
+    if (rewritten <= 0) isUncertain = false;
+    const details = describeRestored({ ...result, restored, rewritten });
+    const doubt = isUncertain && result.error === undefined ? ` ${texts.undoInDoubt}` : "";
+    return { extent: extent(missing), details: details + doubt, error: result.error };
   };
 }

@@ -4,6 +4,7 @@ import type { ByteText } from "../bytes/byte-text.ts";
 import type { DeletedKey } from "../contract.ts";
 
 export { isIndexKey, upkeepOf } from "../../../base/collection-upkeep.ts";
+export { UniqueCheck } from "./unique-check.ts";
 
 /** The key that is written for a deleted key, which is in base64. */
 export function targetOf(key: string, modRevision: string | undefined): ByteText {

@@ -2,15 +2,19 @@
  * The console's key writes. Each is a transaction guarded by the version that the user saw, so
  * nothing is written if another client changed the key first. A key that is written again returns to its lease.
  *
- * No guard can see that a deleted key was written and deleted again. A restore therefore checks the
- * key's history before its write, and again afterward: see `retractIfRewritten`.
+ * No guard can see that a deleted key was written and deleted again: etcd compares an absent key as
+ * revision 0. A restore therefore checks the key's history before its write, and again afterward:
+ * see `catchUp`.
+ *
+ * A write carries no mark of its author. If its response is lost, the page reports that the key has
+ * the wanted state, but never undoes that change: another client may have made it.
  */
 
 import { signal } from "@preact/signals";
-import type { Keys, KeyWrite, ReadKeys, Upkeep } from "../../../base/collection-upkeep.ts";
-import { type ByteText, fromBase64, rangeEndOf, toBase64 } from "../bytes/byte-text.ts";
+import type { Keys, KeyWrite, Upkeep } from "../../../base/collection-upkeep.ts";
+import { type ByteText, fromBase64, rangeEndOf, shown, toBase64 } from "../bytes/byte-text.ts";
+import type { ReadRange, UniqueCheck } from "../keys/unique-check.ts";
 import { texts } from "../texts.ts";
-import { about } from "./about.ts";
 import { CallError, call, callV3, NOT_WRITTEN, UNREACHABLE, writeV3 } from "./calls.ts";
 import { confirmed } from "./confirmation.ts";
 import { allBelow, type KeyRange, may, oneKey } from "./permissions.ts";
@@ -74,13 +78,17 @@ async function lastChange(key: ByteText, revision?: string): Promise<string | un
 }
 
 export type Outcome =
-  | { readonly written: true; readonly revision: string }
+  /** Without `revision`, the key has the wanted state, but the response was lost. */
+  | { readonly written: true; readonly revision?: string }
   /** Another client changed the key first. `current` is its state now. */
   | { readonly written: false; readonly current: StoredKey | undefined };
 
 const txn = (request: object, range?: KeyRange): Promise<TxnResponse> => writeV3("kv/txn", request, range);
 
 const PERMISSION_DENIED = 7;
+const COMPACTED = 11;
+/** The reason of a put that the check of a collection's unique indexes has rejected. */
+export const UNIQUE_KEY = "unique-key";
 /** Whether the member may have applied the write: no response, a timeout, no leader. */
 export const isInDoubt = (error: unknown): boolean => error instanceof CallError && [UNREACHABLE, 4, 14].includes(error.code);
 /** A backfill can change the keys that a record owns between their read and the write. */
@@ -109,12 +117,12 @@ const compareOf = (guard: Upkeep["guards"][number]): object => ({
   mod_revision: String(guard.revision),
 });
 
-const readKeys: ReadKeys = async (keys) => {
+const readKeys: ReadRange = async (keys, options) => {
   try {
-    const { header, kvs = [] } = await callV3<RangeResponse>("kv/range", { ...rangeOf(keys), limit: keys.limit });
+    const { header, kvs = [] } = await callV3<RangeResponse>("kv/range", { ...rangeOf(keys), limit: keys.limit, ...options });
     return { revision: BigInt(header.revision), kvs: kvs.map(stored) };
   } catch (error) {
-    if (error instanceof CallError && error.code === PERMISSION_DENIED) return undefined;
+    if (error instanceof CallError && [PERMISSION_DENIED, COMPACTED].includes(error.code)) return undefined;
     throw error;
   }
 };
@@ -128,16 +136,31 @@ export async function belongsToIndex({ key, value }: StoredKey): Promise<boolean
   return mayBeInCollection({ key }) && (await undoRule()).isIndexKey(key, value);
 }
 
+interface Write extends KeyWrite {
+  /** A revision at which the key had this value. It reveals the unique keys of a record. */
+  readonly heldAt?: string | undefined;
+  /** Shared by the puts of one restore. */
+  readonly check?: UniqueCheck | undefined;
+}
+
+export const newUniqueCheck = async (): Promise<UniqueCheck> => new (await undoRule()).UniqueCheck({ read: readKeys, confirmed, shown });
+
+export const revisionBefore = (revision: string): string => String(BigInt(revision) - 1n);
+
 /** Commits `write`, and keeps the indexes right if it reaches a collection. */
-async function commit(write: KeyWrite, compare: readonly object[], more: readonly object[] = []): Promise<TxnResponse> {
-  const range = write.isPrefix ? allBelow(write.key) : oneKey(write.key);
-  const failure = write.isPrefix ? [] : [{ request_range: rangeOf(write) }];
+async function commit(write: Write, compare: readonly object[], more: readonly object[] = []): Promise<TxnResponse> {
+  const { key, value, isPrefix } = write;
+  const failure = isPrefix ? [] : [{ request_range: rangeOf(write) }];
+  const check = mayBeInCollection(write) ? (write.check ?? (await newUniqueCheck())) : undefined;
   for (let attempt = 1; ; attempt += 1) {
-    const upkeep = mayBeInCollection(write) ? await (await undoRule()).upkeepOf(write, readKeys) : { guards: [], writes: [] };
+    const upkeep = check ? await (await undoRule()).upkeepOf(write, readKeys) : { guards: [], writes: [] };
     if (upkeep === "index-key") throw new CallError({ code: NOT_WRITTEN, message: texts.indexKey });
-    const guards = upkeep.guards.map(compareOf);
+    const approval = value === undefined ? undefined : await check?.approve({ ...write, value });
+    if (typeof approval === "string") throw new CallError({ code: NOT_WRITTEN, message: approval, reason: UNIQUE_KEY });
+    const guards = [...upkeep.guards, ...(approval?.guards ?? [])].map(compareOf);
     const success = [...[write, ...upkeep.writes].map(operationOf), ...more];
-    const response = await txn({ compare: [...compare, ...guards], success, failure }, range);
+    const response = await txn({ compare: [...compare, ...guards], success, failure }, isPrefix ? allBelow(key) : oneKey(key));
+    if (response.succeeded) for (const record of approval?.onWritten ?? []) record();
     if (response.succeeded === true || guards.length === 0 || attempt === UPKEEP_ATTEMPTS) return response;
   }
 }
@@ -151,43 +174,38 @@ interface Guard {
 const unchanged = (modRevision: string): Guard => ({ target: "MOD", mod_revision: modRevision });
 const absent = unchanged("0");
 
-/** The last write whose response was lost, and a revision before it. The user may repeat it. */
-let inDoubt: { readonly id: string; readonly after: bigint } | undefined;
+/** The last write whose response was lost. The user may repeat it. */
+let inDoubt: KeyWrite | undefined;
 
-/** The revision of `write`, if the key's last change is exactly that write and is past `after`. */
-async function appliedAt({ key, value, lease }: KeyWrite, guard: Guard, after: bigint): Promise<string | undefined> {
-  const current = await readKey(key);
-  const revision = current?.modRevision ?? (await lastChange(key));
-  if (current?.value !== value || revision === undefined || BigInt(revision) <= after) return undefined;
-  if (lease !== undefined && current?.lease !== lease) return undefined;
-  const isNext = guard === absent ? current?.version === "1" : (await lastChange(key, revision)) === guard.mod_revision;
-  return isNext ? revision : undefined;
+/** The outcome of a write that has found the key changed, perhaps by its own earlier attempt. */
+function outcomeOver(current: StoredKey | undefined, { key, value, lease }: KeyWrite): Outcome {
+  const isRepeated = inDoubt?.key === key && inDoubt.value === value;
+  if (!isRepeated || current?.value !== value || (lease !== undefined && current?.lease !== lease)) return { written: false, current };
+  inDoubt = undefined;
+  return { written: true };
 }
 
-async function guarded(write: KeyWrite, guard: Guard, ...operations: object[]): Promise<Outcome> {
-  const id = JSON.stringify([write, guard]);
-  const attempt = inDoubt?.id === id ? inDoubt : { id, after: BigInt(about.peek()?.revision ?? 0) };
+async function guarded(write: Write, guard: Guard, ...operations: object[]): Promise<Outcome> {
   try {
     const response = await commit(write, [{ key: toBase64(write.key), result: "EQUAL", ...guard }], operations);
-    const earlier = response.succeeded !== true && attempt === inDoubt ? await appliedAt(write, guard, attempt.after) : undefined;
-    inDoubt = undefined;
-    if (response.succeeded === true || earlier !== undefined) return { written: true, revision: earlier ?? response.header.revision };
     const raw = response.responses?.[0]?.response_range?.kvs?.[0];
-    return { written: false, current: raw === undefined ? undefined : stored(raw) };
+    if (response.succeeded !== true) return outcomeOver(raw && stored(raw), write);
+    inDoubt = undefined;
+    return { written: true, revision: response.header.revision };
   } catch (error) {
     if (!isInDoubt(error)) throw error;
-    const revision = await appliedAt(write, guard, attempt.after).catch(() => undefined);
-    inDoubt = revision === undefined ? attempt : undefined;
-    if (revision === undefined) throw error;
-    return { written: true, revision };
+    inDoubt = write;
+    const outcome = outcomeOver(await readKey(write.key).catch(() => Promise.reject(error)), write);
+    if (!outcome.written) throw error;
+    return outcome;
   }
 }
 
-type NewKey = Pick<StoredKey, "key" | "value" | "lease">;
+type NewKey = Pick<StoredKey, "key" | "value" | "lease"> & Pick<Write, "heldAt" | "check">;
 
 /** Keeps the key's lease, which a plain put would detach. */
-const change = (key: ByteText, value: ByteText, revision: string): Promise<Outcome> =>
-  guarded({ key, value, keepsLease: true }, unchanged(revision));
+const change = (key: ByteText, value: ByteText, revision: string, heldAt: string | undefined): Promise<Outcome> =>
+  guarded({ key, value, keepsLease: true, heldAt }, unchanged(revision));
 
 /** Reads each key at its own revision, in one request. */
 export async function readVersions(versions: readonly { readonly key: string; readonly revision: string }[]): Promise<StoredKey[]> {
@@ -219,22 +237,33 @@ export async function putAllIfAbsent(keys: readonly NewKey[]): Promise<string | 
 }
 
 /** A deleted key that has been written again, as `target`. */
-interface Restore {
+interface Restore extends Pick<Write, "check"> {
   readonly key: ByteText;
   readonly target: ByteText;
   readonly deletedAt: string;
-  readonly writtenAt: string;
+  /** Undefined if the response was lost. */
+  readonly writtenAt: string | undefined;
 }
 
-/** Deletes a restored key again if another client wrote it in between. Returns whether one did. */
-export async function retractIfRewritten({ key, target, deletedAt, writtenAt }: Restore): Promise<boolean> {
-  const deletion = (await lastChange(key, writtenAt)) ?? deletedAt;
-  if (deletion === deletedAt) return false;
-  // The newer value must be the key's last again, or the next restore would return the older one.
-  const newer = key === target ? await readKey(key, String(BigInt(deletion) - 1n)) : undefined;
-  const put = newer && (await unlessLeaseEnded(guarded(newer, unchanged(writtenAt))));
-  await guarded({ key: target }, unchanged(put?.written ? put.revision : writtenAt));
-  return true;
+/**
+ * If another client wrote and deleted the key just before its restore, puts that client's value.
+ * The key then has its last value, as if the user had clicked a moment later. Deleting it again
+ * would send watchers a deletion that no client has requested. Returns a text for the user unless
+ * the restored value is certainly the last.
+ */
+export async function catchUp({ key, target, deletedAt, writtenAt, check }: Restore): Promise<string | undefined> {
+  try {
+    const deletion = await lastChange(key, writtenAt ?? (await readKey(target))?.modRevision);
+    if (deletion === deletedAt) return undefined;
+    if (deletion !== undefined && writtenAt !== undefined && key === target) {
+      const heldAt = revisionBefore(deletion);
+      const newer = await readKey(key, heldAt);
+      if (newer && (await guarded({ ...newer, heldAt, check }, unchanged(writtenAt))).written) return texts.restoredNewer(key);
+    }
+  } catch (error) {
+    if (!(error instanceof CallError)) throw error;
+  }
+  return texts.restoredOlder(key);
 }
 
 export function confirmWithoutLease(keys: number): Promise<boolean> {
@@ -267,8 +296,11 @@ export interface Done {
   readonly what: "created" | "changed" | "deleted" | "deleted-folder";
   readonly key: ByteText;
   readonly count: number;
-  /** The revision of the write, or of the undo that has last brought its result back. */
-  revision: string;
+  /**
+   * The revision of the write, or of the undo that has last brought its result back. Undefined if
+   * the response was lost, so that the write cannot be undone.
+   */
+  revision: string | undefined;
   /** Leaves alone a key that has changed since. */
   readonly undo: (revision: string) => Promise<Undone>;
 }
@@ -285,60 +317,66 @@ export function forget(entry: Done): void {
 }
 
 /** Records that `version` is back at `revision`, so that the write that made it can still be undone. */
-export function broughtBack(version: Pick<StoredKey, "key" | "modRevision">, revision: string): void {
+export function broughtBack(version: Pick<StoredKey, "key" | "modRevision">, revision: string | undefined): void {
   for (const entry of done.peek()) if (entry.key === version.key && entry.revision === version.modRevision) entry.revision = revision;
 }
 
-/** Makes a successful write undoable. `before` is the version that `undo` brings back. */
+/** `undo` gets the revision to compare, and the last one before the write. */
 function undoable(
   what: Done["what"],
   key: ByteText,
   outcome: Outcome,
-  undo: (revision: string) => Promise<Outcome | "owned">,
-  before?: StoredKey,
+  undo: (revision: string, heldAt: string) => Promise<Undone>,
 ): Outcome {
-  const undoAndRecord = async (revision: string): Promise<Undone> => {
-    const undone = await undo(revision);
-    if (undone === "owned") return { extent: "none", details: texts.ownedKey };
-    if (undone.written && before !== undefined) broughtBack(before, undone.revision);
-    return undone.written ? { extent: "all" } : { extent: "none", details: texts.notUndone };
-  };
-  if (outcome.written) did({ what, key, count: 1, revision: outcome.revision, undo: undoAndRecord });
+  if (!outcome.written) return outcome;
+  const { revision } = outcome;
+  did({ what, key, count: 1, revision, undo: (current) => undo(current, revisionBefore(revision ?? current)) });
   return outcome;
 }
 
-export async function createKey(key: ByteText, value: ByteText, lease = "0"): Promise<Outcome> {
+const notUndone = (details: string): Undone => ({ extent: "none", details });
+
+/** `version` is the one that the undo brings back. */
+function undone(outcome: Outcome, version: Pick<StoredKey, "key" | "modRevision">): Undone {
+  if (!outcome.written) return notUndone(texts.notUndone);
+  broughtBack(version, outcome.revision);
+  return { extent: "all" };
+}
+
+/** With `heldAt`, the value is the key's own from that revision. */
+export async function createKey(key: ByteText, value: ByteText, lease = "0", heldAt?: string): Promise<Outcome> {
   // History and the editor pass the lease of a deleted key, which may have been a lock.
   if (lease !== "0" && (await undoRule()).isOwned(key, lease)) throw new CallError({ code: NOT_WRITTEN, message: texts.ownedKey });
-  const created = await create({ key, value, lease });
+  const created = await create({ key, value, lease, heldAt });
   return undoable("created", key, created, async (revision) => {
     // A user who may only write the key has no deletion to undo.
     const deletion = created.written && may("READ", oneKey(key)) ? await lastChange(key, created.revision) : undefined;
-    const outcome = await guarded({ key }, unchanged(revision));
-    if (outcome.written && deletion !== undefined) broughtBack({ key, modRevision: deletion }, outcome.revision);
-    return outcome;
+    return undone(await guarded({ key }, unchanged(revision)), { key, modRevision: deletion ?? "0" });
   });
 }
 
-export async function changeKey(before: StoredKey, value: ByteText): Promise<Outcome> {
+export async function changeKey(before: StoredKey, value: ByteText, heldAt?: string): Promise<Outcome> {
   const { key } = before;
-  const outcome = await change(key, value, before.modRevision);
-  return undoable("changed", key, outcome, (revision) => change(key, before.value, revision), before);
+  const outcome = await change(key, value, before.modRevision, heldAt);
+  return undoable("changed", key, outcome, async (revision, at) => undone(await change(key, before.value, revision, at), before));
 }
 
 export async function deleteKey(before: StoredKey): Promise<Outcome> {
   const { key } = before;
-  const restore = async (deletedAt: string): Promise<Outcome | "owned"> => {
+  return undoable("deleted", key, await guarded({ key }, unchanged(before.modRevision)), async (deletedAt, heldAt) => {
     const { isOwned, targetOf, blockingOf } = await undoRule();
-    if (isOwned(key, before.lease)) return "owned";
-    const rewritten = { written: false, current: undefined } as const;
-    // After an undo with a lost response, `create` recognizes the last change as its own.
-    if (inDoubt === undefined && ((await lastChange(key)) ?? deletedAt) !== deletedAt) return rewritten;
+    if (isOwned(key, before.lease)) return notUndone(texts.ownedKey);
+    const last = await lastChange(key);
+    // A compaction also removes the traces of another client's write and deletion.
+    if (last === undefined) return notUndone(texts.undoCompacted);
     const target = targetOf(toBase64(key), before.modRevision);
-    const outcome = await create({ ...before, key: target }, ...blockingOf(target, before.value));
-    return outcome.written && (await retractIfRewritten({ key, target, deletedAt, writtenAt: outcome.revision })) ? rewritten : outcome;
-  };
-  return undoable("deleted", key, await guarded({ key }, unchanged(before.modRevision)), restore, before);
+    const outcome =
+      last === deletedAt
+        ? await create({ ...before, key: target, heldAt }, ...blockingOf(target, before.value))
+        : outcomeOver(await readKey(key), before);
+    const details = outcome.written ? await catchUp({ key, target, deletedAt, writtenAt: outcome.revision }) : undefined;
+    return details === undefined ? undone(outcome, before) : { extent: "part", details };
+  });
 }
 
 /**
