@@ -72,7 +72,8 @@ export const texts = {
   // Signing in.
   signIn: "Sign in",
   ownFolders: "Your folders",
-  noOwnFolders: "Your roles allow you to read no folder. The Access page lists your other keys.",
+  noOwnFolders: "Your roles allow you to read no folder. The Keys page lists your other keys.",
+  noReadableKeys: "Your roles allow you to read no keys.",
   signOut: "Sign out",
   userName: "User",
   password: "Password",
@@ -151,7 +152,6 @@ export const texts = {
   forms: { json: "JSON", yaml: "YAML", msgpack: "MessagePack", text: "Text", hex: "Hex" },
   download: "Download",
   emptyValue: "The value is empty.",
-  asMsgpackNumber: (number: number) => `As MessagePack, this is the number ${number}.`,
   secretHidden: "Value hidden because the key name suggests a secret.",
   reveal: "Reveal",
   firstPart: (part: string, all: string) => `Showing the first ${part} of ${all}.`,

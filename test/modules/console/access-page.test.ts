@@ -48,7 +48,6 @@ describe("Access", { timeout: 300_000 }, () => {
     await enableAuth(member);
     await use(member, "keys/", async (page) => {
       await signIn(page, "bob");
-      await page.go("#/access/");
       await page.sees("team/b49");
       await page.page.getByRole("button", { name: "Next" }).click();
       await page.sees("team/l");

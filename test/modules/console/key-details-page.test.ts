@@ -73,12 +73,16 @@ describe("the details of keys in the console", { timeout: 120_000 }, () => {
     });
   });
 
-  it("shows the MessagePack number that has the same bytes as a text", async () => {
+  it("shows on request the MessagePack number that has the same bytes as a text", async () => {
     await shared.use("#/keys/", async (page) => {
       for (const number of [53, 7, 130, -100]) {
         await shared.client.withValues(msgpack()).put(`number${number}`, number);
         await page.go(`#/keys/?key=number${number}`);
-        await page.sees(`As MessagePack, this is the number ${number}.`);
+        const value = page.page.getByRole("article", { name: `Key number${number}` }).getByRole("region", { name: "Value" });
+        await page.sees(value);
+        if (number === 53) expect(await value.innerText()).not.toContain("53");
+        await value.getByRole("button", { name: "MessagePack" }).click();
+        await page.sees(value.getByText(String(number), { exact: true }));
       }
     });
   });

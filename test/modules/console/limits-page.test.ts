@@ -8,6 +8,7 @@ import { startCluster } from "../../support/cluster.ts";
 import type { ConsolePage } from "./browser.ts";
 import { confirm, isGone, raiseNoSpace, signIn, textOf, unlock, withBrowser } from "./page-steps.ts";
 import { addUser, memberWithConsole } from "./queue-support.ts";
+import { putAll } from "./shared-console.ts";
 
 const use = withBrowser();
 
@@ -76,8 +77,9 @@ describe("a limit that rejects writes", { timeout: 300_000 }, () => {
     await expect(member.client.put("tiny/a", randomBytes(5000))).rejects.toThrow("with this write alone");
     await use(member, "storage/", async (page) => {
       await page.sees(top(page).getByText(/larger than the limit\. Raise it/));
+      expect(await fullSign(page).count()).toBe(0);
       await member.client.maintenance.setLimit("tiny/", { bytes: 10_000 });
-      await isGone(fullSign(page));
+      await isGone(top(page).getByText("larger than the limit"));
     });
   });
 
@@ -123,7 +125,7 @@ describe("Storage", { timeout: 300_000 }, () => {
     });
   });
 
-  it("keeps the buttons of a full store on a phone's screen", async () => {
+  it("keeps the buttons of a full store on a phone's screen, and they free its space", async () => {
     const listeners = { listenClientUrls: "http://127.0.0.1:0", listenPeerUrls: [] };
     await using member = await startEtcd({ inMemory: true, ...listeners, console: "on", quotaBackendBytes: 2e6 });
     await expect(async () => {
@@ -134,6 +136,29 @@ describe("Storage", { timeout: 300_000 }, () => {
       await page.sees("NOSPACE alarm on");
       const box = await page.page.getByRole("button", { name: "Disarm NOSPACE alarm" }).boundingBox();
       expect((box?.y ?? Number.NaN) + (box?.height ?? 0)).toBeLessThan(844);
+      expect(await page.page.evaluate("document.documentElement.scrollWidth")).toBeLessThanOrEqual(390);
+      await member.client.delete("uploads/", { prefix: true });
+      await compact(page, member);
+      await confirm(page, "Disarm NOSPACE alarm");
+      await page.sees(/quota \((less than 1|\d) %\)/);
+      await page.sees("left before the quota");
+      await member.client.put("uploads/new", randomBytes(100_000));
+    });
+  });
+
+  it("shows an idle store as empty after its many small keys are deleted and compacted", async () => {
+    const listeners = { listenClientUrls: "http://127.0.0.1:0", listenPeerUrls: [] };
+    await using member = await startEtcd({ inMemory: true, ...listeners, console: "on", quotaBackendBytes: 1e6 });
+    const keys = Array.from({ length: 100_000 }, (_, n) => `/tenants/a/${n}`);
+    await expect(putAll(member.client, keys, "v".repeat(20))).rejects.toThrow("space exceeded");
+    await use(member, "storage/", async (page) => {
+      await page.sees("NOSPACE alarm on");
+      await member.client.delete("/tenants/a/", { prefix: true });
+      await compact(page, member);
+      await page.sees(/quota \((less than 1|\d) %\)/);
+      await confirm(page, "Disarm NOSPACE alarm");
+      await page.sees("left before the quota");
+      await member.client.put("/tenants/a/new", "v");
     });
   });
 

@@ -64,7 +64,7 @@ function Own({ access }: { readonly access: AccessResponse }) {
   return (
     <>
       <h1>{texts.signedInAs(access.user)}</h1>
-      {access.isRoot ? <p>{texts.fullAccess}</p> : <Ranges ranges={access.ranges} listsKeys />}
+      {access.isRoot ? <p>{texts.fullAccess}</p> : <Ranges ranges={access.ranges} />}
       {!access.isRoot && access.ranges.length === 0 && <p>{texts.noAccess}</p>}
     </>
   );

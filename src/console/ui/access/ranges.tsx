@@ -6,7 +6,6 @@ import type { AccessResponse } from "../contract.ts";
 import { addressOf } from "../member/address.ts";
 import { KeyName } from "../parts/key-name.tsx";
 import { texts } from "../texts.ts";
-import { RangeKeys } from "./range-keys.tsx";
 
 type Range = AccessResponse["ranges"][number];
 
@@ -14,23 +13,19 @@ interface RangesProps {
   readonly ranges: readonly Range[];
   /** Rendered instead of the role name. */
   readonly beside?: (range: Range) => VNode;
-  /** Lists the keys of the readable ranges that the Keys page cannot open as a folder. */
-  readonly listsKeys?: boolean;
 }
 
 const isEveryKey = (from: ByteText, end: ByteText): boolean => end === "\0" && from <= "\0";
 
-export function Ranges({ ranges, beside, listsKeys = false }: RangesProps) {
+export function Ranges({ ranges, beside }: RangesProps) {
   return (
     <ul class="plain">
       {ranges.map((range) => {
         const [key, end] = [fromBase64(range.key), fromBase64(range.rangeEnd)];
-        const hasList = listsKeys && range.type !== "WRITE" && end !== "" && !isRangeOfPrefix(key, end) && !isEveryKey(key, end);
         return (
           <li key={`${range.role} ${range.type} ${range.key} ${range.rangeEnd}`}>
             {texts.permissionTypes[range.type]} <RangeName from={key} end={end} />{" "}
             {beside === undefined ? <span class="muted">{texts.throughRole(range.role)}</span> : beside(range)}
-            {hasList && <RangeKeys from={range.key} end={range.rangeEnd} />}
           </li>
         );
       })}

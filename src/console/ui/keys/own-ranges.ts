@@ -15,6 +15,8 @@ export interface OwnRanges {
   readonly folders: readonly ByteText[];
   /** Individual keys. */
   readonly keys: readonly ByteText[];
+  /** The ranges that are no folder. */
+  readonly others: readonly { readonly from: ByteText; readonly end: ByteText }[];
 }
 
 /** Keeps a restricted user's permissions current. Returns the error while they are unknown. */
@@ -42,5 +44,8 @@ export function useOwnRanges(): OwnRanges | "all" | undefined {
     .map(({ key, rangeEnd }) => ({ from: fromBase64(key), end: fromBase64(rangeEnd) }));
   const folders = readable.filter(({ from, end }) => isRangeOfPrefix(from, end)).map(({ from }) => from);
   const keys = readable.filter(({ end }) => end === "").map(({ from }) => from);
-  return { folders: [...new Set(folders)].sort(), keys: [...new Set(keys)].sort() };
+  const others = new Map(
+    readable.filter(({ from, end }) => end !== "" && !isRangeOfPrefix(from, end)).map((one) => [JSON.stringify(one), one]),
+  );
+  return { folders: [...new Set(folders)].sort(), keys: [...new Set(keys)].sort(), others: [...others.values()] };
 }

@@ -8,6 +8,7 @@ import { allBelow, may, mayWriteSome } from "../member/permissions.ts";
 import { useResponse } from "../member/polling.ts";
 import { go, past, route } from "../member/route.ts";
 import { ErrorMessage, Loading } from "../parts/error-message.tsx";
+import { KeyLinks } from "../parts/key-links.tsx";
 import { KeyName } from "../parts/key-name.tsx";
 import { useKeys } from "../parts/shortcuts.ts";
 import { allowWriting, whenUnlocked } from "../parts/write-lock.tsx";
@@ -20,6 +21,7 @@ import { useLiveFolder } from "./live-folder.ts";
 import { NewKey } from "./new-key.tsx";
 import { Overview } from "./overview.tsx";
 import { type OwnRanges, useOwnRanges } from "./own-ranges.ts";
+import { RangeKeys } from "./range-keys.tsx";
 import { FolderTree, SEPARATORS, separateBy, separator, useTopFolders } from "./tree.tsx";
 import { Welcome } from "./welcome.tsx";
 
@@ -33,16 +35,18 @@ export function KeysPage() {
     if (isOutside && first !== undefined) go({ prefix: first }, { replace: true });
   }, [isOutside, first]);
   if (own === undefined || (isOutside && first !== undefined)) return <Loading />;
-  if (isOutside) return <FewKeys keys={limits.keys} />;
+  if (isOutside) return <FewKeys limits={limits} />;
   return <Keys limits={limits} />;
 }
 
-/** For a user who can read individual keys but no prefix. */
-function FewKeys({ keys }: { readonly keys: readonly ByteText[] }) {
+/** For a user who can read keys or ranges, but no prefix. */
+function FewKeys({ limits }: { readonly limits: OwnRanges }) {
   const { key } = route.value;
   return (
     <div class={key === undefined ? "two-panels" : "two-panels opened"}>
-      <section class="panel padded">{keys.length === 0 ? <p>{texts.noOwnFolders}</p> : <SingleKeys keys={keys} />}</section>
+      <section class="panel padded">
+        {limits.keys.length + limits.others.length === 0 ? <p>{texts.noReadableKeys}</p> : <OtherKeys limits={limits} />}
+      </section>
       <div class="panel detail">
         {key !== undefined && <KeyView key={toBase64(key)} bytes={key} generation={Number(about.value?.revision)} />}
       </div>
@@ -50,17 +54,15 @@ function FewKeys({ keys }: { readonly keys: readonly ByteText[] }) {
   );
 }
 
-function SingleKeys({ keys }: { readonly keys: readonly ByteText[] }) {
+/** The keys that a restricted user can read outside of folders. */
+function OtherKeys({ limits: { keys, others } }: { readonly limits: OwnRanges }) {
   return (
-    <ul class="plain keys">
-      {keys.map((key) => (
-        <li key={key}>
-          <a href={addressOf({ page: "keys", prefix: "", key, at: past.value })}>
-            <KeyName bytes={key} />
-          </a>
-        </li>
+    <>
+      {keys.length > 0 && <KeyLinks keys={keys} at={past.value} />}
+      {others.map(({ from, end }) => (
+        <RangeKeys key={`${from} ${end}`} from={toBase64(from)} end={toBase64(end)} />
       ))}
-    </ul>
+    </>
   );
 }
 
@@ -85,7 +87,7 @@ function Keys({ limits }: { readonly limits: OwnRanges | undefined }) {
     <div class={key === undefined && view === undefined ? "keys-page" : "keys-page opened"}>
       <nav class="panel folders" aria-label={texts.folders}>
         <FolderTree generation={moved} top={top} starts={limits?.folders} />
-        {limits !== undefined && limits.keys.length > 0 && <SingleKeys keys={limits.keys} />}
+        {limits !== undefined && <OtherKeys limits={limits} />}
         <label class="separator">
           {texts.separator}
           <select value={separator.value} onChange={(event) => separateBy(event.currentTarget.value)}>

@@ -33,11 +33,11 @@ export function ValueView({ found, msgpack, children }: ValueViewProps) {
   }, [key]);
   const yaml = useYaml(value);
   const plainForms = yaml === undefined ? [known.form] : formsOf(known.form === "yaml" && yaml === "" ? "hex" : known.form, value);
-  const forms: readonly Form[] = msgpack === undefined ? plainForms : ["msgpack", ...plainForms];
-  const chosen = form ?? (forms[0] as Form);
-  const whole = chosen === "yaml" ? (yaml ?? "") : chosen === "msgpack" ? (msgpack ?? "") : value;
-  // The bytes do not show which codec has written them.
-  const number = asMsgpackNumber(value);
+  // A short text may be a number: the bytes do not show which codec has written them.
+  const number = asMsgpackNumber(value)?.toString();
+  const forms: readonly Form[] = msgpack !== undefined ? ["msgpack", ...plainForms] : number ? [...plainForms, "msgpack"] : plainForms;
+  const chosen = form !== undefined && forms.includes(form) ? form : (forms[0] as Form);
+  const whole = chosen === "yaml" ? (yaml ?? "") : chosen === "msgpack" ? (msgpack ?? number ?? "") : value;
   const isCut = !all && whole.length > FIRST_BYTES;
   const part = isCut ? whole.slice(0, FIRST_BYTES) : whole;
   return (
@@ -70,7 +70,6 @@ export function ValueView({ found, msgpack, children }: ValueViewProps) {
           <pre tabIndex={0}>
             {chosen === "hex" ? hexLines(part) : <Text bytes={part} isJson={(chosen === "json" || chosen === "msgpack") && !isCut} />}
           </pre>
-          {number !== undefined && <p class="muted">{texts.asMsgpackNumber(number)}</p>}
           {isCut && (
             <p class="muted">
               {texts.firstPart(size(FIRST_BYTES), size(whole.length))}{" "}

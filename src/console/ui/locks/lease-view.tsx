@@ -3,7 +3,6 @@ import { useState } from "preact/hooks";
 import { claimIn } from "../../../base/lock-claims.ts";
 import { duration, hexId, plural } from "../bytes/amounts.ts";
 import { type ByteText, fromBase64, toBase64 } from "../bytes/byte-text.ts";
-import { addressOf } from "../member/address.ts";
 import { callV3 } from "../member/calls.ts";
 import { oneKey } from "../member/permissions.ts";
 import { useFresh, useResponse } from "../member/polling.ts";
@@ -13,6 +12,7 @@ import { commands, inWords } from "../parts/commands.ts";
 import { ConfirmDialog } from "../parts/confirm-dialog.tsx";
 import { Copyable } from "../parts/copy.tsx";
 import { ErrorMessage, Loading } from "../parts/error-message.tsx";
+import { KeyLinks } from "../parts/key-links.tsx";
 import { KeyName } from "../parts/key-name.tsx";
 import { allowWriting, whenUnlocked } from "../parts/write-lock.tsx";
 import { texts } from "./texts.ts";
@@ -70,17 +70,7 @@ function Lease({ id }: { readonly id: string }) {
     if (lock === undefined) lease.reload();
     else go({ prefix: lock, view: undefined });
   };
-  const list = (
-    <ul class="plain keys">
-      {keys.slice(0, SHOWN).map((key) => (
-        <li key={key}>
-          <a href={addressOf({ page: "keys", prefix: "", key })}>
-            <KeyName bytes={key} />
-          </a>
-        </li>
-      ))}
-    </ul>
-  );
+  const list = <KeyLinks keys={keys.slice(0, SHOWN)} />;
   return (
     <>
       <ErrorMessage error={lease.error} at={lease.at} />
