@@ -77,6 +77,7 @@ describe("a limit that rejects writes", { timeout: 300_000 }, () => {
     await expect(member.client.put("tiny/a", randomBytes(5000))).rejects.toThrow("with this write alone");
     await use(member, "storage/", async (page) => {
       await page.sees(top(page).getByText(/larger than the limit\. Raise it/));
+      expect(await top(page).getByText("is full").count()).toBe(0);
       expect(await fullSign(page).count()).toBe(0);
       await member.client.maintenance.setLimit("tiny/", { bytes: 10_000 });
       await isGone(top(page).getByText("larger than the limit"));

@@ -13,18 +13,23 @@ const bytesShare = ({ currentBytes, historyBytes, limitBytes = UNLIMITED }: Pref
 const keysShare = ({ keys, limitKeys = UNLIMITED }: PrefixSpace): number => keys / limitKeys;
 const shareOf = (limit: PrefixSpace): number => Math.max(bytesShare(limit), keysShare(limit));
 
+/** Whether the rejected write would not even fit the empty prefix. */
+function isOversized({ rejected, limitBytes = UNLIMITED, limitKeys = UNLIMITED }: PrefixSpace): boolean {
+  return rejected !== undefined && (rejected.bytes > limitBytes || rejected.keys > limitKeys);
+}
+
 /** A limit rejects large writes well below 100 %. */
 export function isFull(limit: PrefixSpace): boolean {
-  return limit.rejected !== undefined || shareOf(limit) >= 1;
+  return (limit.rejected !== undefined && !isOversized(limit)) || shareOf(limit) >= 1;
 }
 
 const nearlyFull: Check = ({ limits = [], isRestricted }) => {
   const high = limits
-    .filter((limit) => isFull(limit) || shareOf(limit) >= HIGH_SHARE)
+    .filter((limit) => limit.rejected !== undefined || shareOf(limit) >= HIGH_SHARE)
     .sort((a, b) => Number(isFull(b)) - Number(isFull(a)) || shareOf(b) - shareOf(a));
   return high.slice(0, LISTED_MAX).map((limit, at) => {
     const more = at === LISTED_MAX - 1 && high.length > LISTED_MAX ? ` holdfastctl limit list shows ${high.length - LISTED_MAX} more.` : "";
-    const effect = isFull(limit) ? "" : "Writes to it are rejected at 100 %. ";
+    const effect = isFull(limit) || isOversized(limit) ? "" : "Writes to it are rejected at 100 %. ";
     const byRoot = isRestricted === true ? " Only root can compact or raise a limit." : "";
     return finding("prefix-limit", "warning", [], summaryOf(limit) + more, effect + remedyFor(limit) + byRoot);
   });
@@ -36,9 +41,11 @@ function summaryOf(limit: PrefixSpace): string {
   const isKeys = rejected === undefined ? keysShare(limit) > bytesShare(limit) : !lacksBytes && limitKeys < UNLIMITED;
   const amount = isKeys ? `${count(keys)} of ${plural(limitKeys, "key")}` : `${size(currentBytes + historyBytes)} of ${size(limitBytes)}`;
   const name = `The prefix ${JSON.stringify(prefix)}`;
-  if (!isFull(limit)) return `${name} uses ${Math.floor(100 * shareOf(limit))} % of its limit (${amount}).`;
-  if (rejected === undefined) return `${name} is full (${amount}), and its limit rejects writes.`;
-  return `${name} is full (${amount}). Its limit rejected a write of ${isKeys ? plural(rejected.keys, "new key") : size(rejected.bytes)}.`;
+  const state = isFull(limit)
+    ? `${name} is full (${amount})`
+    : `${name} uses ${Math.floor(100 * shareOf(limit))} % of its limit (${amount})`;
+  if (rejected === undefined) return isFull(limit) ? `${state}, and its limit rejects writes.` : `${state}.`;
+  return `${state}. Its limit rejected a write of ${isKeys ? plural(rejected.keys, "new key") : size(rejected.bytes)}.`;
 }
 
 /** After these steps, the rejected write fits. Without one, the prefix is no longer nearly full. */
