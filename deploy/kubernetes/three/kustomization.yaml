@@ -9,4 +9,4 @@ resources:
   - backup.yaml
 images:
   - name: holdfast
-    newTag: 0.9.0
+    newTag: 0.10.0
