@@ -1,6 +1,6 @@
 /**
  * Sizes V8's two generations by the member's load. It forces no collection. Without the first two
- * rules, a small member takes twice etcd's memory on Node 24 (`npm run bench -- everyday`).
+ * rules, a small member takes much more memory than etcd (`npm run bench -- everyday`).
  *
  * - Any steady load or short burst would grow the young generation, which rarely shrinks again.
  * - Under a light load, V8 would let 64 MB of unused buffers accumulate, and the C library would
