@@ -127,6 +127,25 @@ describe("a collection in the console", { timeout: 120_000 }, () => {
     });
   });
 
+  it.each([
+    ["field", { row: 1, seat: 2, price: 3 }, /may be a duplicate/],
+    ["parts", { row: 2, seat: 3, price: 2 }, /may be a duplicate/],
+    ["both", { row: 3, seat: 2, price: 3 }, /The record b has the same key/],
+  ])("claims a duplicate only if an edited field is clearly part of the key: %s", async (name, edited, expected) => {
+    const seats = new Collection(shared.client, name, {
+      codec: json<{ id: string; row: number; seat: number; price: number }>(),
+      id: ({ id }) => id,
+      indexes: { place: { unique: true, key: ({ row, seat }) => [row, seat] } },
+    });
+    await seats.put({ id: "a", row: 1, seat: 2, price: name === "parts" ? 9 : 1 });
+    await seats.put({ id: "b", row: 3, seat: 2, price: 9 });
+    await seats.indexed();
+    await use(`#/keys/?key=${name}/records/a`, async (page) => {
+      await save(page, { id: "a", ...edited });
+      expect(await page.page.getByText(/may be a duplicate|The record . has the same key/).innerText()).toMatch(expected);
+    });
+  });
+
   it.each(["edit", "creation"])("says that it cannot check the unique key of a new value: %s", async (what) => {
     const { emails } = await filled(`new-${what}`);
     await use(`#/keys/?key=new-${what}/records/u1`, async (page) => {

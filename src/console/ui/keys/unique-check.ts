@@ -65,10 +65,21 @@ const partOf = (value: unknown): string =>
     ? `${value.replace(/[\0-%]/g, (one) => `%${one.charCodeAt(0).toString(16).padStart(2, "0").toUpperCase()}`)}$/`
     : `#${String.fromCharCode(0x60 + String(value).length)}${value}/`;
 
-/** Replaces each part of an entry's prefix that is the old value of an edited field. */
+/** The new values of the fields whose old value was `part`. */
+function successorsOf(part: string, before: unknown, after: unknown): string[] {
+  if (typeof before !== "object" || before === null) return partOf(before) === part ? [partOf(after)] : [];
+  return Object.entries(before).flatMap(([name, one]) => successorsOf(part, one, (after as Record<string, unknown>)?.[name]));
+}
+
+/**
+ * Guesses an entry's prefix after an edit. It returns the old prefix unless each part has exactly
+ * one new value, because a field outside the key can have the same value as a part.
+ */
 function afterEdit(same: string, before: unknown, after: unknown): string {
-  if (typeof before !== "object" || before === null) return same.replace(`/${partOf(before)}`, () => `/${partOf(after)}`);
-  return Object.entries(before).reduce((last, [name, one]) => afterEdit(last, one, (after as Record<string, unknown>)?.[name]), same);
+  const folder = same.split("/", 2).join("/");
+  const parts = same.slice(folder.length + 1).match(/#[^/]*\/|[^$]*\$\//g) ?? [];
+  const edited = parts.map((part) => [...new Set(successorsOf(part, before, after))]);
+  return edited.every(({ length }) => length === 1) ? `${folder}/${edited.join("")}!` : same;
 }
 
 /** One instance serves all puts of one action, which it also checks against each other. */
