@@ -205,6 +205,11 @@ describe("a Temporal.Instant, which JSON stores as text", () => {
     await expect(events.put({ at })).rejects.toMatchObject(rejection(message));
   });
 
+  it("is rejected as an ID, with advice that keeps stored records reachable", async () => {
+    const events = new Collection(fresh(), "e", { codec: json<{ at: Instant }>(), id: (record) => record.at as unknown as string });
+    await expect(events.put({ at })).rejects.toMatchObject(rejection("stored records need String(value)"));
+  });
+
   it("is rejected by msgpack", () => {
     expect(() => msgpack().encode({ at })).toThrow("Temporal.Instant would be read as String");
   });

@@ -19,10 +19,11 @@ export function rejectChangedKeys<T>({ codec, keyFunctions }: Layout<T>, given: 
       continue;
     }
     const at = meant.some((key) => listOf(key).some(isUnsorted)) ? meant.flat().findIndex(isUnsorted) : -1;
-    if (at >= 0 && typeof keysOf(read).flat()[at] === "string")
-      throw new InvalidUseError(
-        `${name} has a ${typeName(meant.flat()[at])}, whose text does not sort by time; use a schema that reads it as an Instant or a Date`,
-      );
+    if (at >= 0 && typeof keysOf(read).flat()[at] === "string") {
+      // An index can be rebuilt, but a record stays under the ID with which it was stored.
+      const advice = `use a schema that reads it as an Instant or a Date${name === "the ID" ? ", but stored records need String(value)" : ""}`;
+      throw new InvalidUseError(`${name} has a ${typeName(meant.flat()[at])}, whose text does not sort by time; ${advice}`);
+    }
     if (validationOf(codec) === undefined && countOf(keysOf(read)) < countOf(meant))
       throw new InvalidUseError(`${name} is missing once the record is read back; store plain data, or use a schema that converts it back`);
   }
