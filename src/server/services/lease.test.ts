@@ -22,10 +22,9 @@ function laggingMember() {
     admit: () => undefined,
     access,
     state: { lessor, store: { revision: 1 } },
-    // It does not even know that the grant is committed.
-    caughtUp: async () => undefined,
+    caughtUp: async () => keys.push("key"),
     deadline: () => ({ done: () => undefined }),
-    linearizable: async () => keys.push("key"),
+    linearizable: () => undefined,
     scheduler: { slicer: () => SLICER },
     memberId: 1n,
     leader: 1n,

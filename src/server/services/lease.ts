@@ -11,7 +11,6 @@ import type { CallContext, LeaseService } from "../calls/services.contract.ts";
 import { raftRequest } from "../consensus/raft-request.ts";
 import type { Applied } from "../state/state-machine.ts";
 import type { ServiceCore } from "./core.ts";
-import { awaitCurrentState } from "./current-state.ts";
 import { forwardToLeader, type LeaderCall, mayRetryOnNextLeader, onLeader } from "./forward-to-leader.ts";
 import { withLeaseTerms } from "./lease-grants.ts";
 import { listableLeases, requireGrantable, requireTimeToLive } from "./lease-permissions.ts";
@@ -76,9 +75,8 @@ export function createLeaseService(core: LeaseCore, random: Random): LeaseServic
     core.admit(context);
     if (core.access.enabled) {
       const caller = await core.access.requireUser(context);
-      // Invariant: a lease that this member does not know yet is checked by the cluster's state.
-      // A follower's own commit index can lag too.
-      if (!core.state.lessor.exists(request.id as LeaseId)) await awaitCurrentState(core, context);
+      // The lease's keys can be checked only after its grant has been applied here.
+      if (!core.state.lessor.exists(request.id as LeaseId)) await core.caughtUp(context.signal);
       const { lessor } = core.state;
       await inSlices(checkLeaseWrite(core.access.leasePermissions(caller), request.id as LeaseId, lessor), core.scheduler.slicer(context));
     }
