@@ -39,7 +39,17 @@ const BUILD = fileURLToPath(new URL("../../../.build/upstream", import.meta.url)
 const BUILD_MINUTES = 15;
 
 const SUITES: Readonly<Record<string, Suite>> = {
-  kubernetes: { minutes: 8, excluded: {}, skips: [], prepare: prepareKubernetes },
+  kubernetes: {
+    minutes: 8,
+    excluded: {},
+    skips: [
+      {
+        tests: /^TestWatch\/WatchResync\/compact=0\/.*sendInitialEvents=true,_RV=beforeResync$/,
+        reason: "Kubernetes defines this scenario only for its watch cache",
+      },
+    ],
+    prepare: prepareKubernetes,
+  },
   etcd: {
     minutes: 30,
     excluded: {

@@ -1,5 +1,5 @@
 // Package testserver starts a server process for each of Kubernetes' storage tests. This file
-// replaces the one that embeds etcd, and has the two functions that the tests call.
+// replaces the one that embeds etcd, and has the function that the tests call.
 package testserver
 
 import (
@@ -21,15 +21,14 @@ import (
 
 const startLimit = time.Minute
 
-// NewTestConfig returns settings that a test may change. RunEtcd passes on only
-// WatchProgressNotifyInterval, because the pinned tests change no other.
-func NewTestConfig(testing.TB) *embed.Config {
-	return &embed.Config{}
-}
-
 // RunEtcd runs the program that UPSTREAM_SERVER names until the test ends, and returns a client.
-func RunEtcd(t testing.TB, settings *embed.Config) *kubernetes.Client {
+// It passes on only the two settings that the pinned tests change.
+func RunEtcd(t testing.TB, changes ...func(*embed.Config)) *kubernetes.Client {
 	t.Helper()
+	var settings embed.Config
+	for _, change := range changes {
+		change(&settings)
+	}
 	clientAddress, peerAddress := freeAddresses(t)
 	clientURL, peerURL := "http://"+clientAddress, "http://"+peerAddress
 	flags := []string{
@@ -39,8 +38,11 @@ func RunEtcd(t testing.TB, settings *embed.Config) *kubernetes.Client {
 		"--initial-cluster", "default=" + peerURL,
 		"--log-level", "error",
 	}
-	if settings != nil && settings.WatchProgressNotifyInterval > 0 {
+	if settings.WatchProgressNotifyInterval > 0 {
 		flags = append(flags, "--watch-progress-notify-interval", settings.WatchProgressNotifyInterval.String())
+	}
+	if settings.QuotaBackendBytes > 0 {
+		flags = append(flags, "--quota-backend-bytes", fmt.Sprint(settings.QuotaBackendBytes))
 	}
 	start(t, flags)
 	if err := awaitListener(clientAddress); err != nil {
