@@ -9,7 +9,7 @@ import type { RangeCache } from "./range-cache.ts";
 import type { Reads } from "./reads.ts";
 import type { Upstream } from "./upstream.ts";
 
-const LIMIT_IN_NAMESPACE = "holdfast: a proxy with --namespace cannot set a limit; set it on a member, with the whole prefix";
+const LIMIT_IN_NAMESPACE = `holdfast: a proxy with --namespace cannot set a limit; set it on a member, with the whole prefix. When you copy keys, leave out those under ${LIMITS_FOLDER}`;
 
 export interface KvParts {
   readonly upstream: Upstream;
