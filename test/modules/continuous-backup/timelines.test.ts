@@ -61,7 +61,7 @@ it("backup delete protects the unrelated timeline that was written last, and del
   expect(await backup("delete", site.url, "--timeline", other.timeline)).toMatchObject({ status: 0 });
 });
 
-describe("the retention", { timeout: 60_000 }, () => {
+describe("the retention", () => {
   const running: EtcdServer[] = [];
 
   it("keeps the timeline with the writes after a restored point, until the operator deletes it", async () => {
