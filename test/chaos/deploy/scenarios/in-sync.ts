@@ -116,8 +116,8 @@ async function cleanStop(site: BackedService): Promise<void> {
   const { pods } = service;
   const spreadMs = world.dice.pick([1, 300, 10_000]);
   // A member that has just died may still hold a lease.
-  // With `shrinkOnClose: false`, two replicas keep a third voter until a successor arrives.
-  const kept = service.config.shrinkOnClose === false && pods.length === 2 ? 1 : 0;
+  // Two replicas keep a third voter until a successor arrives (ADR 17).
+  const kept = pods.length === 2 ? 1 : 0;
   const dead = (): number => (service.leader?.replica?.server.state.membership.size ?? Infinity) - pods.length;
   await site.until("a dead member is not removed", () => [0, kept].includes(dead()));
   if (dead() > 0) await world.sleep(LONG_MS);
