@@ -313,6 +313,8 @@ export const upgrade: Step = async (cluster, random) => {
     await cluster.startAll();
   }
   await untilVersion(cluster);
+  // A kill before that commit would leave a database of 3.4, which the takeover rejects.
+  if (cluster.version === "3.5") await sleep(300);
   return `upgrade to ${cluster.version}${isRolling ? ", rolling" : ""}`;
 };
 
