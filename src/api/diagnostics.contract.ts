@@ -161,7 +161,7 @@ export interface Vitals {
   readonly traffic?: Traffic | undefined;
   /** Absent without `--autopilot`. The actions are this member's since it started, newest first. */
   readonly autopilot?: { readonly actions: readonly AutopilotEvent[] } | undefined;
-  /** Absent unless it is a replica with `--backup-restore auto`. */
+  /** Absent unless it is a replica with a backup. */
   readonly recovery?: RecoveryState | undefined;
   readonly lastRecovery?: LastRecovery | undefined;
   readonly keptWrites?: readonly KeptWrites[] | undefined;
@@ -211,7 +211,7 @@ export interface LastRecovery {
   /** The source in words. */
   readonly origin: string;
   /**
-   * - "none": after a clean stop. "unlikely": the same, if members can start without their bucket.
+   * - "none": after a clean stop. 0.10.0 has stored "unlikely" for one without failover.
    * - "bounded": an in-sync replica has survived.
    * - "chosen": an operator took an earlier state.
    */

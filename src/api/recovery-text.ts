@@ -3,7 +3,7 @@ import type { LastRecovery } from "./diagnostics.contract.ts";
 
 const LOSSES: Readonly<Record<LastRecovery["loss"], string>> = {
   none: "the previous cluster had stopped with all its writes in the backup",
-  unlikely: "the previous cluster had stopped cleanly; writes are lost only if it ran again without reaching the bucket",
+  unlikely: "the previous cluster had stopped cleanly",
   bounded: "up to 3 s of later writes may be lost",
   unknown: "any later writes are lost",
   chosen: "an operator has discarded all later writes",

@@ -16,6 +16,7 @@ export const POINT_FLAGS: readonly FlagSpec[] = [
   { name: "to-revision", kind: "uint", help: "Restore this revision (default: the newest state)" },
   { name: "to-time", kind: "string", help: 'Restore the state at this time, such as 2027-01-31T14:05:00Z or "10m ago"' },
   TIMELINE_FLAG,
+  { name: "branch", kind: "string", help: "The branch to follow, if a restore reports that copies of a data directory differ" },
   IDENTITY_FLAG,
 ];
 
@@ -49,7 +50,7 @@ export function targetOf({ flags }: Invocation<ToolIo>): PointOptions["target"] 
     throw new ExitError(BAD_ARGUMENTS, "--to-revision and --to-time cannot be combined");
   const revision = flags.has("to-revision") ? Number(flags.integer("to-revision")) : undefined;
   const timeMs = flags.has("to-time") ? parseTime(flags.string("to-time"), Date.now()) : undefined;
-  return { revision, timeMs };
+  return { revision, timeMs, branch: flags.string("branch") || undefined };
 }
 
 /** Returns ms since 1970. A time without a zone is rejected, because a guess could be hours off. */

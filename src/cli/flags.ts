@@ -11,6 +11,7 @@ import {
   parseBoolean,
   parseSetting,
   readLogLevel,
+  removalOf,
   SETTING_NAMES,
   type SettingName,
   settingSpec,
@@ -110,7 +111,7 @@ export function parseCommandLine(words: readonly string[]): CommandLine {
       if (successor.setting !== undefined) set(successor.setting);
       else addGates(values, { [successor.gate]: onOrOff() });
       outdated.push({ flag: name, successor: successor.shown });
-    } else if (!FORGOTTEN.has(name)) throw new UsageError(`flag provided but not defined: -${name}`);
+    } else if (!FORGOTTEN.has(name)) throw new UsageError(removalOf(`--${name}`) ?? `flag provided but not defined: -${name}`);
   }
   return done(false);
 }
@@ -125,7 +126,7 @@ export interface EnvironmentReading {
   /** Variables of etcd before 3.7 that were taken for their successors. */
   readonly outdated: readonly { readonly variable: string; readonly successor: string }[];
   /** One line per value that cannot be read. */
-  readonly problems: readonly { readonly setting: SettingName; readonly message: string }[];
+  readonly problems: readonly { readonly setting: string; readonly message: string }[];
 }
 
 const VARIABLE_PREFIX = "ETCD_";
@@ -143,7 +144,7 @@ export function readEnvironment(
   const values = new Map<SettingName, unknown>();
   const used: { variable: string; value: string }[] = [];
   const conflicts: string[] = [];
-  const problems: { setting: SettingName; message: string }[] = [];
+  const problems: { setting: string; message: string }[] = [];
   const known = new Set([...SPECIAL_VARIABLES, ...[...FORGOTTEN].map(environmentVariableOf)]);
   for (const setting of SETTING_NAMES) {
     const variable = environmentVariableOf(setting);
@@ -165,6 +166,8 @@ export function readEnvironment(
   const outdated: { variable: string; successor: string }[] = [];
   for (const [variable, text] of Object.entries(environment)) {
     if (!variable.startsWith(VARIABLE_PREFIX) || text === undefined || text === "") continue;
+    const removal = removalOf(variable);
+    if (removal !== undefined) problems.push({ setting: variable, message: removal });
     const successor = successorOf(variable.slice(VARIABLE_PREFIX.length).toLowerCase().replaceAll("_", "-"));
     if (successor === undefined) continue;
     known.add(variable);

@@ -29,13 +29,16 @@ it.each([
   expect(() => resolveConfig(config)).toThrow(message);
 });
 
+it('takes "none" for the removal of the backup', () => {
+  expect(resolveConfig({ backupUrl: "none" })).toMatchObject({ backup: undefined, record: undefined, server: { backupUrl: "none" } });
+  expect(() => resolveConfig({ backupUrl: "none", failover: true })).toThrow("--failover needs --backup-url");
+});
+
 it.each([
-  [{}, "wait", 25_000],
-  [{ backupRestore: "auto" }, "auto", 25_000],
-  [{ backupRestore: "off" }, "off", 0],
-  [{ inMemory: true }, "off", 0],
-] as const)("with %j, a founder's choice is %s, and the last replica uploads for %i ms", (config, restore, flushTimeoutMs) => {
-  expect(resolveConfig({ backupUrl: "s3://bucket", ...config }).backup).toMatchObject({ restore, flushTimeoutMs });
+  [{ backupRestore: "auto" }, /backupRestore no longer exists.*holdfastutl init/],
+  [{ backupAdopt: "cluster-00000000" }, /backupAdopt no longer exists.*--take-over/],
+])("rejects the removed option %j with its step", (config, message) => {
+  expect(() => resolveConfig({ backupUrl: "s3://bucket", ...config })).toThrow(message);
 });
 
 it("accepts a backup beside the data directory", () => {

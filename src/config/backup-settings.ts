@@ -1,6 +1,7 @@
 /** The settings of the continuous backup (docs/operations/continuous-backup.md). */
 
 import { fileURLToPath } from "node:url";
+import { NO_BACKUP } from "../base/no-backup.ts";
 import { absolutePath } from "../base/system/paths.ts";
 import { withoutCredentials } from "../base/text/redaction.ts";
 import { ValueError } from "./go-values.ts";
@@ -15,21 +16,13 @@ export const BACKUP_SETTINGS = {
     kind: "text",
     default: "",
     section: "Holdfast's own",
-    help: "Back up continuously to file:///directory or s3://bucket/prefix. Set the same URL on all members.",
-  },
-  "backup-restore": {
-    kind: "choice",
-    default: "",
-    choices: ["off", "auto"],
-    invalid: "quoted",
-    section: "Holdfast's own",
-    help: "A new cluster starts with the newest state of --backup-url (auto), or empty (off). If unset, it waits while there is a backup.",
+    help: 'Back up continuously to file:///directory or s3://bucket/prefix. Set the same URL on all members. "none" removes the backup.',
   },
   "backup-identity-file": {
     kind: "text",
     default: "",
     section: "Holdfast's own",
-    help: "File with the age secret key that --backup-restore needs for an encrypted backup.",
+    help: "File with the age secret key with which replicas restore an encrypted backup.",
   },
   "backup-upload-interval": {
     kind: "duration",
@@ -59,7 +52,7 @@ export const BACKUP_SETTINGS = {
     kind: "duration",
     default: 25_000,
     section: "Holdfast's own",
-    help: "How long the last replica to stop keeps trying to upload. The default does not apply with --backup-restore off.",
+    help: "How long the last replica to stop keeps trying to upload.",
   },
 } as const satisfies Record<string, SettingSpec>;
 
@@ -78,8 +71,6 @@ export type BucketAddress =
 
 export interface BackupConfig {
   readonly address: BucketAddress;
-  /** What a new cluster does if there is a backup: restore it, start empty, or wait for a choice. */
-  readonly restore: "auto" | "off" | "wait";
   readonly identityFile?: string | undefined;
   /** Between the starts of two uploads. This plus one upload is the most that can be lost. */
   readonly intervalMs: number;
@@ -92,7 +83,6 @@ export interface BackupConfig {
 
 interface BackupValues {
   readonly "backup-url": string;
-  readonly "backup-restore": string;
   readonly "backup-identity-file": string;
   readonly "backup-upload-interval": number;
   readonly "backup-flush-timeout": number;
@@ -104,16 +94,12 @@ interface BackupValues {
 /** Undefined without `--backup-url`, or after a problem. */
 export function resolveBackup(
   values: BackupValues,
-  { inMemory, isGiven }: { readonly inMemory: boolean; readonly isGiven: (setting: keyof BackupValues) => boolean },
   problem: (setting: keyof BackupValues, message: string) => void,
 ): BackupConfig | undefined {
   const { "backup-retention": retentionMs, "backup-snapshot-interval": snapshotIntervalMs, "backup-recipient": recipients } = values;
-  const [intervalMs, restores] = [values["backup-upload-interval"], values["backup-restore"] === "auto"];
+  const intervalMs = values["backup-upload-interval"];
   if (intervalMs < 10 || intervalMs > INTERVAL_MS_MAX)
     problem("backup-upload-interval", "--backup-upload-interval must be from 10ms to 30s");
-  if (restores && values["backup-url"] === "") problem("backup-restore", "--backup-restore auto needs --backup-url");
-  if (restores && inMemory)
-    problem("backup-restore", "--backup-restore auto needs a data directory, so it cannot be combined with inMemory");
   if (values["backup-flush-timeout"] < 0) problem("backup-flush-timeout", "--backup-flush-timeout must not be negative");
   if (retentionMs < 0) problem("backup-retention", "--backup-retention must not be negative");
   if (snapshotIntervalMs <= 0) problem("backup-snapshot-interval", "--backup-snapshot-interval must be greater than 0");
@@ -121,17 +107,14 @@ export function resolveBackup(
   if (recipients.some((recipient) => !/^age1[a-z0-9]+$/.test(recipient))) {
     problem("backup-recipient", "--backup-recipient takes public keys that start with age1: create one with `holdfastutl backup keygen`");
   }
-  if (values["backup-url"] === "") return undefined;
-  // A store in memory is empty at every start, and cannot restore.
-  const restore = restores ? "auto" : inMemory || isGiven("backup-restore") ? "off" : "wait";
+  if (values["backup-url"] === "" || values["backup-url"] === NO_BACKUP) return undefined;
   try {
     const identityFile = values["backup-identity-file"] || undefined;
     return {
       address: parseBucketUrl(values["backup-url"]),
-      restore,
       identityFile,
       intervalMs,
-      flushTimeoutMs: restore !== "off" || isGiven("backup-flush-timeout") ? values["backup-flush-timeout"] : 0,
+      flushTimeoutMs: values["backup-flush-timeout"],
       retentionMs,
       snapshotIntervalMs,
       recipients,
@@ -141,6 +124,11 @@ export function resolveBackup(
     problem("backup-url", `--backup-url: ${error.message}`);
     return undefined;
   }
+}
+
+/** The address without its endpoint, which may differ between members. */
+export function placeOf(address: BucketAddress): string {
+  return address.kind === "file" ? address.directory : `s3://${address.bucket}/${address.prefix}`;
 }
 
 /** Defined if a backup in `directory` would be lost together with the data directory. */

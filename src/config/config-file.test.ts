@@ -98,8 +98,13 @@ client-transport-security: {}
   });
 
   it("reads an unquoted on or off as the choice of that name", () => {
-    expect(read("backup-restore: off\nconsole: on")).toMatchObject({ backupRestore: "off", console: "on" });
-    expect(message("backup-restore: on")).toContain("cannot unmarshal bool");
+    expect(read("console: off")).toMatchObject({ console: "off" });
+    expect(read("console: on")).toMatchObject({ console: "on" });
+    expect(message("allow-plaintext: on")).toContain("cannot unmarshal bool");
+  });
+
+  it("rejects a removed key with its step", () => {
+    expect(message("backup-restore: false")).toMatch(/backup-restore no longer exists.*holdfastutl init/);
   });
 
   it("keeps etcd's advertised defaults, unlike a program's config", () => {

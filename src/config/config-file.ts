@@ -11,6 +11,7 @@ import { parseDurationMs } from "../base/text/go-duration.ts";
 import { ConfigError, type ConfigProblem, type EtcdConfig } from "./config.ts";
 import { INTEGER_RANGES, ValueError } from "./go-values.ts";
 import { successorOf } from "./old-names.ts";
+import { removalOf } from "./removed-settings.ts";
 import { safetySettingMeantBy } from "./safety-settings.ts";
 import {
   DEFAULT_CLIENT_URL,
@@ -91,6 +92,8 @@ export function parseConfigFile(text: string): ConfigFile {
 }
 
 function misspelledSafetySetting(key: string): ConfigProblem[] {
+  const removal = removalOf(key);
+  if (removal !== undefined) return [{ setting: key, message: removal }];
   const setting = safetySettingMeantBy(key);
   if (setting === undefined) return [];
   const { file } = settingSpec(setting);

@@ -37,6 +37,7 @@ import { type FeatureGates, resolveFeatureGates } from "./feature-gates.ts";
 import { ValueError } from "./go-values.ts";
 import { type MemoryBudget, memoryBudget } from "./memory-budget.ts";
 import { type RecordConfig, resolveRecord } from "./recovery-settings.ts";
+import { removalOf } from "./removed-settings.ts";
 import {
   type AuthTokens,
   type ConfigNotice,
@@ -160,7 +161,7 @@ export interface ResolvedConfig {
   readonly tracing: TracingConfig | undefined;
   /** Undefined: there is no continuous backup. */
   readonly backup: BackupConfig | undefined;
-  /** The cluster record. Undefined without `--backup-restore auto`. */
+  /** The cluster record. Undefined without a backup. */
   readonly record: RecordConfig | undefined;
   readonly authTokens: AuthTokens;
   readonly log: LogConfig;
@@ -281,7 +282,7 @@ export function resolveConfig(input: EtcdConfig = {}, options: ResolveOptions = 
   const bcryptCost = resolveBcryptCost(values, notices);
   if (values["enable-pprof"]) notices.push({ level: "info", message: "pprof is enabled", fields: { path: "/debug/pprof" } });
   const tracing = resolveTracing(values, problem);
-  const backup = resolveBackup(values, { inMemory: input.inMemory === true, isGiven }, problem);
+  const backup = resolveBackup(values, problem);
   const record = resolveRecord(values, backup, problem);
 
   const threads = resolveThreads(values.threads, problem);
@@ -335,6 +336,7 @@ export function resolveConfig(input: EtcdConfig = {}, options: ResolveOptions = 
         strictReconfigCheck: values["strict-reconfig-check"],
         forceNewCluster: values["force-new-cluster"],
         maxLearners: values["max-learners"],
+        backupUrl: values["backup-url"] || undefined,
         autopilot: values.autopilot,
         autopilotMinHistoryMs: Math.max(0, values["autopilot-min-history"]),
         ...autopilot,
@@ -490,7 +492,9 @@ function readInputs(input: EtcdConfig, problems: ConfigProblem[]): { values: Set
     }
   }
   for (const key of Object.keys(input)) {
-    if (!CONFIG_KEYS.includes(key)) problems.push({ setting: key, message: unknownSetting(key) });
+    const removal = removalOf(key);
+    if (CONFIG_KEYS.includes(key) || (removal !== undefined && input[key as keyof EtcdConfig] === undefined)) continue;
+    problems.push({ setting: key, message: removal ?? unknownSetting(key) });
   }
   return { values: values as unknown as Values, given };
 }

@@ -15,6 +15,7 @@ export { describeFeatureGates, type FeatureGate } from "./feature-gates.ts";
 export { parseBoolean, ValueError } from "./go-values.ts";
 export { successorOf } from "./old-names.ts";
 export { type ListenerTlsSettings, openListenerTls } from "./open-tls.ts";
+export { removalOf } from "./removed-settings.ts";
 export { type LogRotation, readLogLevel } from "./rules.ts";
 export { isSafetySetting } from "./safety-settings.ts";
 export {

@@ -1,4 +1,5 @@
 /** The settings of the cluster record and of failover (docs/operations/failover.md). */
+import { NO_BACKUP } from "../base/no-backup.ts";
 import { type BackupConfig, type BucketAddress, parseBucketUrl } from "./backup-settings.ts";
 import { ValueError } from "./go-values.ts";
 import type { SettingSpec } from "./settings-table.ts";
@@ -12,7 +13,7 @@ export const RECOVERY_SETTINGS = {
     kind: "switch",
     default: false,
     section: "Holdfast's own",
-    help: "Replicas recover from a lost quorum by themselves. Needs --backup-restore auto.",
+    help: "Replicas recover from a lost quorum or a crash by themselves. Needs --backup-url.",
   },
   "pause-without-bucket": {
     kind: "switch",
@@ -38,12 +39,6 @@ export const RECOVERY_SETTINGS = {
     section: "Holdfast's own",
     help: "Keep the cluster record at this URL instead of --backup-url, such as outside a versioned bucket.",
   },
-  "backup-adopt": {
-    kind: "text",
-    default: "",
-    section: "Holdfast's own",
-    help: "Take over the backup of another service once it has stopped. A waiting member prints the value.",
-  },
 } as const satisfies Record<string, SettingSpec>;
 
 export interface RecordConfig {
@@ -52,7 +47,6 @@ export interface RecordConfig {
   readonly failoverMs: number | undefined;
   readonly pausesWithoutBucket: boolean;
   readonly volumeTimeoutMs: number;
-  readonly adopt: string | undefined;
 }
 
 interface RecoveryValues {
@@ -61,12 +55,11 @@ interface RecoveryValues {
   readonly "failover-lease": number;
   readonly "recovery-volume-timeout": number;
   readonly "backup-record-url": string;
-  readonly "backup-adopt": string;
-  readonly "backup-restore": string;
+  readonly "backup-url": string;
   readonly "election-timeout": number;
 }
 
-/** Undefined without `--backup-restore auto`, or after a problem. */
+/** Undefined without a backup, or after a problem. */
 export function resolveRecord(
   values: RecoveryValues,
   backup: BackupConfig | undefined,
@@ -78,23 +71,20 @@ export function resolveRecord(
     "failover-lease": leaseMs,
     "recovery-volume-timeout": volumeTimeoutMs,
     "backup-record-url": url,
-    "backup-adopt": adopt,
   } = values;
-  for (const name of ["failover", "backup-record-url", "backup-adopt"] as const) {
-    if (values[name] && values["backup-restore"] !== "auto") problem(name, `--${name} needs --backup-url and --backup-restore auto`);
+  for (const name of ["failover", "backup-record-url"] as const) {
+    if (values[name] && ["", NO_BACKUP].includes(values["backup-url"])) problem(name, `--${name} needs --backup-url`);
   }
   const leaseMsMin = LEASE_ELECTIONS_MIN * values["election-timeout"];
   if (failover && (leaseMs < leaseMsMin || leaseMs > LEASE_MS_MAX))
     problem("failover-lease", `--failover-lease must be from ${leaseMsMin}ms (ten election timeouts) to 1h, not ${leaseMs}ms`);
   if (volumeTimeoutMs < 0) problem("recovery-volume-timeout", "--recovery-volume-timeout must not be negative");
-  if (!/^(cluster-[0-9a-f]{8})?$/.test(adopt))
-    problem("backup-adopt", `--backup-adopt takes the value that a waiting member prints, not ${JSON.stringify(adopt)}`);
-  if (backup?.restore !== "auto") return undefined;
+  if (backup === undefined) return undefined;
   if (failover && backup.recipients.length > 0 && backup.identityFile === undefined)
     problem("failover", "--failover needs --backup-identity-file, because the backup is encrypted");
   try {
     const address = url === "" ? backup.address : parseBucketUrl(url);
-    return { address, failoverMs: failover ? leaseMs : undefined, pausesWithoutBucket, volumeTimeoutMs, adopt: adopt || undefined };
+    return { address, failoverMs: failover ? leaseMs : undefined, pausesWithoutBucket, volumeTimeoutMs };
   } catch (error) {
     if (!(error instanceof ValueError)) throw error;
     problem("backup-record-url", `--backup-record-url: ${error.message}`);

@@ -24,9 +24,13 @@ export async function startInCluster(config: EtcdConfig, options: InternalStartO
     throw new ConfigError([{ setting: "wal-dir", message }]);
   }
   const { founders, dns, serviceNames, credentials, knownCluster, impliesMinVoters } = cluster;
-  const { bootstrap = true, maxVoters = MAX_VOTERS_DEFAULT, isStandalone = false } = cluster;
-  // Listed replicas return with their disks. Two of them stay available in a deploy only by shrinking.
-  const { shrinkOnClose = founders.length < 3 } = cluster;
+  const { bootstrap, maxVoters = MAX_VOTERS_DEFAULT, isStandalone = false, ephemeral = false } = cluster;
+  if (ephemeral && (dns !== undefined || founders.length > 0) && resolved.backup === undefined && bootstrap === undefined) {
+    const message =
+      "ephemeral replicas lose all data when they stop; set --backup-url, or set bootstrap if the cluster may start empty then";
+    throw new ConfigError([{ setting: "ephemeral", message }]);
+  }
+  const failover = resolved.record?.failoverMs !== undefined;
   const hosts = (dns === undefined ? founders : [dns.url]).map((url) => parseUrl(url).host);
   const service = {
     token: tokenDigest(initialClusterToken),
@@ -41,7 +45,7 @@ export async function startInCluster(config: EtcdConfig, options: InternalStartO
     key: config.clientKeyFile || config.keyFile || undefined,
   };
   const join = {
-    replica: { service, dns, bootstrap, maxVoters, knownCluster, isStandalone, keepsVoters: !shrinkOnClose, impliesMinVoters },
+    replica: { service, dns, bootstrap, maxVoters, knownCluster, isStandalone, ephemeral, failover, impliesMinVoters },
     access: { credentials, tls, port: resolved.tls.client },
   };
   // Root may add the replicas through the member API, which limits the learners.

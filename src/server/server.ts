@@ -76,7 +76,7 @@ export class Server {
       discoverCluster: options.discoverCluster,
       suspectsDisk: options.suspectsDisk,
       applicant: joining && ((locked) => joining.applicant(locked)),
-      restorer: addOns.restorer,
+      foundingGate: addOns.foundingGate,
       takeover: addOns.takeover,
       walHooks: {
         // In a cluster, a hung fsync must leave the event loop free to hand over and to forward

@@ -46,7 +46,8 @@ function managerOf(member: ServingMember, options: JoinLoopOptions): ClusterMana
   const { client, file, recovery } = options;
   const { config } = member;
   const { replica } = client;
-  const probed = (loop?: JoinLoop, lease?: unknown): Uint8Array => utf8Bytes(JSON.stringify({ ...reportOf(member, loop), lease }));
+  const probed = (loop?: JoinLoop, lease?: unknown): Uint8Array =>
+    utf8Bytes(JSON.stringify({ ...reportOf(member, loop), lease, backup: member.backup?.owner?.report ?? null }));
   // The leader may run autopilot although this member does not.
   if (config.autopilot !== true && replica === undefined) return { onProbe: () => probed() };
   const loop: JoinLoop = new JoinLoop(member, options, () => autopilot.admissions);

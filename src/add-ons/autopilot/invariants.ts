@@ -46,7 +46,7 @@ export function assertSafeConsent(member: ObservedMember, { members, canDemote }
   const facts = { member: member.name, voters: voters.length };
   const returns = members.some((one) => one !== member && one.intent === "close");
   assert(member.intent !== "leave" || !returns, "a member may leave with its vote while another will return", facts);
-  // Among etcd members no vote is handed over, and `shrinkOnClose: false` accepts a pause.
+  // Among etcd members no vote is handed over, and replicas with lasting disks accept a pause.
   if (member.isLearner || !canDemote || members.some(({ keepsVoters }) => keepsVoters === true)) return;
   const allClose = voters.every((one) => !isUp(one) || one.intent !== undefined);
   assert(allClose || isMajority(voters, (one) => one !== member && isUp(one)), "a consent to stop ends the quorum", facts);

@@ -31,7 +31,7 @@ interface ReplicaReport {
   readonly intent: Intent | undefined;
   /** It no longer waits for a leader's consent. */
   readonly isStopping: boolean;
-  /** See `ReplicaConfig.keepsVoters`. */
+  /** See `ObservedMember.keepsVoters`. */
   readonly keepsVoters?: boolean | undefined;
 }
 
@@ -52,7 +52,9 @@ export function reportOf({ config, state, consensus, publisher, memberId }: Prob
   const { client, intent, isStopping, followsAddress } = joinLoop;
   const peerUrls = followsAddress ? config.initialAdvertisePeerUrls : undefined;
   const { term } = consensus.driver;
-  const [isStandby, { keepsVoters }] = [config.standby === true, joinLoop.client.replica];
+  const [isStandby, { ephemeral, failover }] = [config.standby === true, joinLoop.client.replica];
+  // A pair with failover has chosen to continue on one machine.
+  const keepsVoters = !ephemeral && !(failover && state.membership.size <= 2);
   return { ...report, replica: { instance: client.instance, term, isStandby, peerUrls, intent, isStopping, keepsVoters } };
 }
 

@@ -3,38 +3,39 @@
 import { Readable } from "node:stream";
 import type { BackupConfig } from "../../config/backup-settings.ts";
 import type { AddOns } from "../../server/index.ts";
-import type { FoundingSite } from "../../server/member/add-ons.contract.ts";
 import { threadedCodec } from "../../storage/backend/segments/codec.ts";
+import type { ConditionalBucket } from "./bucket/bucket.ts";
 import { openBucket } from "./bucket/open-bucket.ts";
 import { TimedBucket } from "./bucket/timed-bucket.ts";
-import { ArchiveError, messageOf } from "./errors.ts";
+import { messageOf } from "./errors.ts";
 import type { Cipher } from "./format/object.ts";
-import { Ownership } from "./owner/ownership.ts";
-import { DEFAULT_LIMITS } from "./upload/context.ts";
+import { DEFAULT_LIMITS, type UploadContext, type UploadOwner } from "./upload/context.ts";
 import { Uploader } from "./upload/uploader.ts";
 
 const HARDWARE_KEY = /^age1tag(pq)?1[^1]+$/;
-const CHOICES =
-  'this member has no data, so set --backup-restore (backupRestore) to "auto" to restore the backup, or to "off" to start empty';
 
-export interface PreparedBackup extends Pick<AddOns, "createBackup" | "restorer"> {
+export interface PreparedBackup {
+  readonly config: BackupConfig;
+  readonly bucket: ConditionalBucket;
   /** Why an automatic restore could not decrypt the backup. */
   readonly keyProblem: string | undefined;
+  /** The owner decides whether the member may serve and upload. */
+  backupWith(createOwner: (context: UploadContext, endStreams: () => void) => UploadOwner): AddOns["createBackup"];
 }
 
 /**
  * Prepares the backup of one server instance. It sends no request, so a member starts while its
  * bucket is down. @throws ArchiveError for an invalid recipient
  */
-export async function prepareBackup(config: BackupConfig, memoryBytes: number, signal: AbortSignal): Promise<PreparedBackup> {
+export async function prepareBackup(config: BackupConfig, memoryBytes: number, restoresItself: boolean): Promise<PreparedBackup> {
   const { address, recipients } = config;
   const cipher = recipients.length === 0 ? undefined : (await import("./format/encryption.ts")).encryptTo(recipients);
-  const keyProblem = cipher !== undefined && config.restore === "auto" ? await tryKey(cipher, config.identityFile) : undefined;
+  const keyProblem = cipher !== undefined && restoresItself ? await tryKey(cipher, config.identityFile) : undefined;
   const opened = await openBucket(address, "member");
   const limits = { ...DEFAULT_LIMITS, journalBytes: Math.min(DEFAULT_LIMITS.journalBytes, memoryBytes / 16) };
   return {
-    keyProblem,
-    createBackup(member, endStreams) {
+    ...{ config, keyProblem, bucket: opened },
+    backupWith: (createOwner) => (member, endStreams) => {
       if (keyProblem !== undefined) {
         member.deps.logger.warn({ reason: keyProblem }, "an automatic restore would fail");
         member.observer.onWarning?.("HOLDFAST_BACKUP_FAILING", `an automatic restore would fail: ${keyProblem}`);
@@ -44,12 +45,10 @@ export async function prepareBackup(config: BackupConfig, memoryBytes: number, s
         member.deps.logger.warn({ advice }, "--backup-recipient has only hardware keys");
       }
       const bucket = new TimedBucket(opened, address.url, member.deps.clock);
-      return new Uploader(
-        { member, config, limits, bucket, coding: { codec: threadedCodec, cipher } },
-        (context) => new Ownership(context, opened, endStreams),
+      return new Uploader({ member, config, limits, bucket, coding: { codec: threadedCodec, cipher } }, (context) =>
+        createOwner(context, endStreams),
       );
     },
-    restorer: config.restore === "off" ? undefined : { url: address.url, signal, restore: (site) => restore(config, site, signal) },
   };
 }
 
@@ -63,20 +62,4 @@ async function tryKey(encrypt: Cipher, identityFile: string | undefined): Promis
   } catch (error) {
     return messageOf(error);
   }
-}
-
-async function restore(config: BackupConfig, site: FoundingSite, signal: AbortSignal): Promise<boolean> {
-  const [{ requireNoBackup, restoreFounder }, { withMemberArchive }] = await Promise.all([
-    import("./restore/founding.ts"),
-    import("./restore/member-archive.ts"),
-  ]);
-  if (config.restore === "auto")
-    return withMemberArchive(config, { ...site, signal, isPatient: true }, (archive) => restoreFounder(archive, config, site));
-  // A listing needs no key.
-  await withMemberArchive({ ...config, identityFile: undefined }, { ...site, signal, isPatient: false }, requireNoBackup).catch(
-    (error: unknown) => {
-      throw new ArchiveError(`${messageOf(error)}; ${CHOICES}`, { cause: error });
-    },
-  );
-  return false;
 }

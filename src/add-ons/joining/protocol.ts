@@ -18,22 +18,20 @@ export interface ReplicaConfig {
   readonly service: Service;
   /** Without it, the replicas are at `service.peers`. `url` has the name as its host. */
   readonly dns?: { readonly url: string; readonly expect: number } | undefined;
-  /** False: it takes no part in founding an empty cluster. */
-  readonly bootstrap: boolean;
+  /** Whether it may found an empty cluster. Undefined: after `holdfastutl init`. */
+  readonly bootstrap: boolean | undefined;
   readonly maxVoters: number;
-  /** `shrinkOnClose: false`: only leaving lowers the number of voters. */
-  readonly keepsVoters?: boolean | undefined;
+  /** Its disk does not outlive it. Otherwise only leaving lowers the number of voters. */
+  readonly ephemeral: boolean;
+  readonly failover: boolean;
   /** `autopilotMinVoters` is the default of `joinCluster`, and not the user's setting. */
   readonly impliesMinVoters?: boolean | undefined;
   /** The cluster that this process has used before. */
   readonly knownCluster?: string | undefined;
   /** An operator runs it as a server, so `member remove` stops it and `member update` holds. */
   readonly isStandalone: boolean;
-  /**
-   * Only authentication can protect its client port, so it neither joins nor founds a cluster
-   * without it. `mayRestore`: a cluster that it founds may get its users from the backup.
-   */
-  readonly openClientPort?: { readonly problem: ConfigProblem; readonly mayRestore: boolean } | undefined;
+  /** Only authentication can protect its client port, so it neither joins nor founds a cluster without it. */
+  readonly openClientPort?: ConfigProblem | undefined;
 }
 
 /** False for a store that only one machine uses. */
@@ -86,6 +84,8 @@ export interface Founder {
   readonly knowsCluster: boolean;
   readonly restored?: string | undefined;
   readonly pledge?: Pledge | undefined;
+  /** It has an operator's word that a new cluster may start. */
+  readonly hasWord?: boolean | undefined;
 }
 
 export interface ClusterView {
@@ -96,6 +96,8 @@ export interface ClusterView {
   readonly fromLeader: boolean;
   /** Absent if the responder does not say. */
   readonly hasAuthentication?: boolean | undefined;
+  /** The leader's store was accepted at a backup URL. */
+  readonly hasBackup?: boolean | undefined;
   readonly responder?: { readonly id: string; readonly peerUrls: readonly string[] } | undefined;
   /** Never sent. The responder does not speak this protocol, and so has not compared the services. */
   readonly unchecked?: true | undefined;

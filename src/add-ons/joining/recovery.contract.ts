@@ -37,8 +37,10 @@ export interface Recovery {
 }
 
 export type Verdict =
-  /** No cluster record applies, so the replicas may found a cluster by pledges. */
-  | { readonly outcome: "no-record" }
+  /** `holdfastutl init` has opened the backup URL, so the replicas may found a cluster by pledges. */
+  | { readonly outcome: "open" }
+  /** No backup has a store, so they may do that on an operator's word. `advice` says how to give it. */
+  | { readonly outcome: "unused"; readonly advice?: string }
   | { readonly outcome: "wait"; readonly reason?: string | undefined }
   /** See {@link Recovery.pending}. */
   | { readonly outcome: "recover" };

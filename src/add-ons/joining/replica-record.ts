@@ -1,7 +1,7 @@
 /**
  * Reads and writes the file `replica` in the data directory, which holds a replica's join state.
  */
-import { utf8Bytes, utf8Text } from "../../base/bytes/bytes.ts";
+import { EMPTY_BYTES, utf8Bytes, utf8Text } from "../../base/bytes/bytes.ts";
 import { hexId } from "../../base/ids.ts";
 import type { ServerConfig, ServerDependencies } from "../../server/config/config.ts";
 import { readIdentity } from "../../server/directory/identity-file.ts";
@@ -29,6 +29,8 @@ export interface ReplicaRecord {
 export const SOME_CLUSTER = "unknown";
 
 const FILE = "replica";
+/** From `holdfastutl init`. It ends when the replica has a cluster. */
+const WORD_FILE = "init";
 /** An older form of the record, which is still read. */
 const FOUNDING_FILE = "founding";
 const REMOVED_DIRECTORY = "removed";
@@ -67,6 +69,15 @@ export class ReplicaFile {
     return written;
   }
 
+  hasWord(): Promise<boolean> {
+    return this.#place.deps.disk.exists(`${this.#place.config.dataDirectory}/${WORD_FILE}`);
+  }
+
+  /** Needs no lock. */
+  giveWord(): Promise<void> {
+    return writeSnapshotFile(this.#place.deps.disk, this.#place.config.dataDirectory, WORD_FILE, EMPTY_BYTES);
+  }
+
   /** Resolves when nothing is being written. */
   async settled(): Promise<void> {
     await this.#writing;
@@ -89,6 +100,7 @@ async function readRecord(place: Place): Promise<ReplicaRecord> {
 async function writeRecord({ config, deps }: Place, record: ReplicaRecord): Promise<void> {
   await writeSnapshotFile(deps.disk, config.dataDirectory, FILE, utf8Bytes(JSON.stringify(record)));
   await deps.disk.remove(`${config.dataDirectory}/${FOUNDING_FILE}`);
+  if (record.clusters.length > 0 || record.founding !== undefined) await deps.disk.remove(`${config.dataDirectory}/${WORD_FILE}`);
 }
 
 async function fromOlderForm({ config, deps: { disk, logger } }: Place, id: string): Promise<ReplicaRecord> {

@@ -2,7 +2,7 @@
  * `holdfast join URL,URL,URL [--kubernetes[=DIRECTORY]] [flags]`: a server that finds its place in
  * a cluster by itself.
  */
-import { type EtcdConfig, parseUrls, ValueError } from "../../config/index.ts";
+import { type EtcdConfig, parseUrls, removalOf, ValueError } from "../../config/index.ts";
 import {
   enableAuthentication,
   isScaledAway,
@@ -17,13 +17,13 @@ import { type Exit, type ProcessIo, type RunningServer, runCli } from "../run.ts
 
 const HELP = `Usage:
 
-  holdfast join URL[,URL...] [--kubernetes[=DIRECTORY]] [--max-voters=N] [--no-bootstrap]
-    [--shrink-on-close=BOOL] [flags of the server]
+  holdfast join URL[,URL...] [--kubernetes[=DIRECTORY]] [--max-voters=N] [--ephemeral]
+    [--bootstrap | --no-bootstrap] [flags of the server]
 
 Starts a member that bootstraps or joins a cluster automatically. The URLs are the peer URLs of the
-founding members, and must be the same on every member. The first one bootstraps the cluster.
-A member without data requests to join the running cluster. A member with data restarts from that
-data. The leader decides which members vote.
+founding members, and must be the same on every member. The first one bootstraps the cluster after
+\`holdfastutl init\`. A member without data requests to join the running cluster. A member with data
+restarts from that data. The leader decides which members vote.
 
   --kubernetes
     The member is a pod of a StatefulSet, and leaves the cluster when a scale-down removes the pod.
@@ -32,12 +32,14 @@ data. The leader decides which members vote.
     DIRECTORY holds its token. Default: ${SERVICE_ACCOUNT}
   --max-voters
     The most members that vote: 3, 5, 7 or 9. The others serve clients too. Default: 7
+  --ephemeral
+    The disks do not outlive their members. The cluster shrinks as they stop, and new members restore
+    its backup after a clean stop. It needs --backup-url or --bootstrap.
+  --bootstrap
+    Start an empty cluster whenever no member responds, without \`holdfastutl init\`.
+    Default: HOLDFAST_BOOTSTRAP
   --no-bootstrap
-    Never take part in bootstrapping an empty cluster.
-  --shrink-on-close
-    Whether stopping lowers the number of voters if the quorum would be lost otherwise. With
-    false, any majority can start after a full stop.
-    Default: HOLDFAST_SHRINK_ON_CLOSE, or false with three or more URLs
+    Never take part in bootstrapping or restoring a cluster.
 
 A port that other machines can reach needs ETCD_CLUSTER_SECRET, client certificates or --insecure.
 For the client port, authentication is enough.
@@ -55,9 +57,9 @@ const HAND_OVER_MS = 8000;
 const LEAVE_MS = 45_000;
 
 interface Wanted {
-  readonly bootstrap: boolean;
+  readonly bootstrap: boolean | undefined;
   readonly maxVoters: number | undefined;
-  readonly shrinkOnClose: boolean | undefined;
+  readonly ephemeral: boolean;
   readonly founders: readonly string[];
   readonly serviceAccount: string | undefined;
   readonly flags: readonly string[];
@@ -90,10 +92,10 @@ export async function runJoin(words: readonly string[], io: ProcessIo, started: 
   return runCli(wanted.flags, io, {
     joins: true,
     async startEtcd(config, options) {
-      const { founders, bootstrap, maxVoters, shrinkOnClose, serviceAccount } = wanted;
+      const { founders, bootstrap, maxVoters, ephemeral, serviceAccount } = wanted;
       if (config.forceNewCluster === true) await requireSinglePod(wanted, config, io);
       const credentials = username === "" ? undefined : { username, password: password.join(":") };
-      const cluster = { founders, bootstrap, maxVoters, shrinkOnClose, credentials, isStandalone: true };
+      const cluster = { founders, bootstrap, maxVoters, ephemeral, credentials, isStandalone: true };
       const member = await startInCluster(config, { ...options, enableAuthentication: enable }, cluster);
       const close = async (): Promise<void> => {
         if (await endsForGood(serviceAccount, member.name, io)) await member.handOver?.("leave", LEAVE_MS);
@@ -140,15 +142,17 @@ function readWords([urls = "", ...rest]: readonly string[], environment: Process
   const founders = urls.split(",").flatMap((url) => parseUrls([url]).map(({ text }) => text));
   let serviceAccount: string | undefined;
   let maxVoters: number | undefined;
-  let bootstrap = true;
-  const { HOLDFAST_SHRINK_ON_CLOSE: shrinks } = environment;
-  let shrinkOnClose = shrinks ? readSwitch("HOLDFAST_SHRINK_ON_CLOSE", shrinks) : undefined;
+  const { HOLDFAST_BOOTSTRAP: word, HOLDFAST_SHRINK_ON_CLOSE: removed } = environment;
+  if (removed) throw new ValueError(removalOf("HOLDFAST_SHRINK_ON_CLOSE") as string);
+  let bootstrap = word ? readSwitch("HOLDFAST_BOOTSTRAP", word) : undefined;
+  let ephemeral = false;
   const flags: string[] = [];
   for (let word = rest.shift(); word !== undefined; word = rest.shift()) {
     const [, name, value] = /^--?([a-z-]+)(?:=(.*))?$/.exec(word) ?? [];
     if (name === "kubernetes") serviceAccount = value || SERVICE_ACCOUNT;
-    else if (name === "no-bootstrap") bootstrap = value === "false";
-    else if (name === "shrink-on-close") shrinkOnClose = readSwitch(`--${name}`, value ?? "true");
+    else if (name === "no-bootstrap") bootstrap = value === "false" ? undefined : false;
+    else if (name === "bootstrap") bootstrap = readSwitch(`--${name}`, value ?? "true");
+    else if (name === "ephemeral") ephemeral = readSwitch(`--${name}`, value ?? "true");
     else if (name === "max-voters") {
       const text = value ?? rest.shift() ?? "";
       maxVoters = Number(text);
@@ -156,7 +160,7 @@ function readWords([urls = "", ...rest]: readonly string[], environment: Process
       if (problem !== undefined) throw new ValueError(`--max-voters ${problem}`);
     } else flags.push(word);
   }
-  return { founders, serviceAccount, maxVoters, bootstrap, shrinkOnClose, flags };
+  return { founders, serviceAccount, maxVoters, bootstrap, ephemeral, flags };
 }
 
 /** @throws ValueError */

@@ -2,13 +2,14 @@
 import { writeFile } from "node:fs/promises";
 import { deleteFromArchive } from "../../add-ons/continuous-backup/tools/delete.ts";
 import { generateKeys, type ListedTimeline, listArchive, verifyArchive } from "../../add-ons/continuous-backup/tools/inspect.ts";
-import { promoteTimeline } from "../../add-ons/continuous-backup/tools/promote.ts";
 import { type RestoredPoint, restoreToDirectory, restoreToFile } from "../../add-ons/continuous-backup/tools/restore.ts";
+import { promote as promoteStore } from "../../add-ons/recovery/tools/promote.ts";
 import { shellWord } from "../../base/text/shell-word.ts";
 import { archiveOptions, IDENTITY_FLAG, POINT_FLAGS, pointOptions, TIMELINE_FLAG, timeText } from "../backup-flags.ts";
 import { type Command, ExitError } from "../cobra/command.ts";
 import type { ToolIo } from "../cobra/tool-io.ts";
 import { type Answer, type Call, exactly, formatOf, logTo, orFail, patienceOf, Status, show } from "./context.ts";
+import { RECORD_URL_FLAG, recordOptions } from "./record-flags.ts";
 import { MEMBER_FLAGS, memberSettings } from "./snapshot-commands.ts";
 
 const HEADINGS = ["TIMELINE", "FROM REVISION", "FROM TIME", "TO REVISION", "TO TIME"];
@@ -123,7 +124,8 @@ const restore: Command<ToolIo> = {
       restoreToDirectory(settings, { ...options, bump: bump ?? "safe", mustReplace }, patienceOf(call)),
     );
     const target = options.target.timeMs === undefined ? `--to-revision ${point.revision}` : `--to-time ${timeText(options.target.timeMs)}`;
-    const advice = `Restore the other members with --timeline ${point.timeline} ${target} --bump-revision ${point.bump}${mustReplace ? " --replace" : ""}, and start none before all are restored.`;
+    const branch = options.target.branch === undefined ? "" : ` --branch ${options.target.branch}`;
+    const advice = `Restore the other members with --timeline ${point.timeline} ${target}${branch} --bump-revision ${point.bump}${mustReplace ? " --replace" : ""}, and start none before all are restored.`;
     showRestored(call, point, settings.dataDir, point.restored.members.length > 1 ? [advice] : []);
   },
 };
@@ -159,15 +161,20 @@ const remove: Command<ToolIo> = {
 };
 
 const promote: Command<ToolIo> = {
-  use: "promote <url> --timeline <name>",
-  short: "Makes a timeline the only current one, and its cluster the owner of the backup",
-  flags: [TIMELINE_FLAG],
-  required: ["timeline"],
+  use: "promote <url> (--store <name> | --timeline <name>)",
+  short: "Makes a store the owner of the backup, and its timeline the only current one",
+  flags: [
+    { name: "store", kind: "string", help: "The store, as a member that waits for this command names it" },
+    TIMELINE_FLAG,
+    RECORD_URL_FLAG,
+  ],
   checkArgs: exactly(1),
   run: async (call) => {
-    const name = call.flags.string("timeline");
-    await orFail("open", () => promoteTimeline(name, archiveOptions(call, call.args[0] as string, "")));
-    call.context.stdout(`Timeline ${name} is now the only current one. Any other cluster with this backup URL stops serving.\n`);
+    const [store, timeline] = [call.flags.string("store"), call.flags.string("timeline")];
+    if ((store === "") === (timeline === "")) throw new ExitError(Status.badArguments, "promote takes either --store or --timeline");
+    await orFail("open", async () => promoteStore(store === "" ? { timeline } : { store }, await recordOptions(call)));
+    const chosen = store === "" ? `Timeline ${timeline}` : `Store ${store}`;
+    call.context.stdout(`${chosen} is now the only current one. Any other cluster with this backup URL stops serving.\n`);
   },
 };
 

@@ -11,12 +11,16 @@ import { exactly, orFail, Status } from "./context.ts";
 
 const PRIVATE = { mode: 0o600, flag: "wx" } as const;
 
+export function newSecretLine(): string {
+  return `${randomBytes(32).toString("hex")}\n`;
+}
+
 const generate: Command<ToolIo> = {
   use: "generate [filename]",
   short: "Prints a new cluster secret, or writes it to a new file that only its owner can read",
   run: async ({ args: [path, ...more], context }) => {
     if (more.length > 0) throw new ExitError(Status.badArguments, "secret generate takes at most one file name");
-    const line = `${randomBytes(32).toString("hex")}\n`;
+    const line = newSecretLine();
     if (path === undefined) context.stdout(line);
     else await orFail("open", () => writeFile(path, line, PRIVATE));
   },

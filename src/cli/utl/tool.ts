@@ -7,6 +7,7 @@ import { versionText } from "../cobra/version.ts";
 import { backup } from "./backup-commands.ts";
 import { checkMigration } from "./check-migration-command.ts";
 import { GLOBAL_FLAGS } from "./context.ts";
+import { init } from "./init-command.ts";
 import { recover } from "./recover-command.ts";
 import { salvage } from "./salvage-command.ts";
 import { secret } from "./secret-commands.ts";
@@ -27,6 +28,7 @@ const commands: readonly Command<ToolIo>[] = [
   checkMigration,
   defrag,
   hashKv,
+  init,
   migrate,
   recover,
   salvage,

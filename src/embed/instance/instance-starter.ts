@@ -1,7 +1,6 @@
 /** Starts the server instances of one member. All options of `Server.start` are built here. */
 
 import { autopilotAndJoining } from "../../add-ons/autopilot/index.ts";
-import type { PreparedBackup } from "../../add-ons/continuous-backup/index.ts";
 import { jobAdmission } from "../../add-ons/jobs/index.ts";
 import type { JoinNetwork } from "../../add-ons/joining/index.ts";
 import type { PreparedRecovery } from "../../add-ons/recovery/index.ts";
@@ -17,6 +16,7 @@ import type { EmbedContext } from "./context.ts";
 import { serverDependencies } from "./dependencies.ts";
 import { peerExposure } from "./exposure.ts";
 import type { PeerTransports } from "./peer-transports.ts";
+import { serviceSecrets } from "./service-secrets.ts";
 import type { InternalStartOptions } from "./start-options.ts";
 
 export interface InstanceParts {
@@ -45,7 +45,7 @@ export class InstanceStarter {
   async start({ suspectsDisk }: Pick<ServerOptions, "suspectsDisk">): Promise<Server> {
     const { context, options, peers, processVitals, takeover, onWarning, onWaiting } = this.#parts;
     const { clock, logger, disk, metrics, signal } = context;
-    const { server: config, backup, discovery, insecure } = context.config;
+    const { server: config, discovery, insecure } = context.config;
     // Deleted files look like damage, and a full volume may be emptied or unmounted. A restart
     // without the files would found a new, empty cluster.
     if (this.#hasStarted && !(await holdsMember(config, { disk, logger }))) {
@@ -53,13 +53,9 @@ export class InstanceStarter {
     }
     if (!this.#hasStarted) await checkBackupLocation(context);
     const { join } = options;
-    const backupOptions =
-      backup &&
-      (await (await import("../../add-ons/continuous-backup/index.ts")).prepareBackup(backup, context.config.memory.limitBytes, signal));
-    const recovery = await this.#recovery(backupOptions);
+    const recovery = await this.#recovery();
     const hasOpenPeerPort = !insecure && peerExposure(context) !== undefined;
-    const problem = this.#parts.openClientPort();
-    const replica = join && { ...join.replica, openClientPort: problem && { problem, mayRestore: backup?.restore === "auto" } };
+    const replica = join && { ...join.replica, openClientPort: this.#parts.openClientPort() };
     const transport = await peers.take();
     try {
       const instance = await Server.start({
@@ -73,8 +69,8 @@ export class InstanceStarter {
           ...autopilotAndJoining({ network: this.#joinNetwork(), replica, createRecovery: recovery?.createRecovery }),
           ...diagnostics(processVitals),
           ...jobAdmission,
-          createBackup: backupOptions?.createBackup,
-          restorer: (recovery ?? backupOptions)?.restorer,
+          createBackup: recovery?.createBackup,
+          foundingGate: recovery?.foundingGate,
           takeover,
         },
         observer: {
@@ -94,15 +90,18 @@ export class InstanceStarter {
     }
   }
 
-  /** Loads its code only for a replica, or with `--backup-restore auto`. */
-  async #recovery(prepared: PreparedBackup | undefined): Promise<PreparedRecovery | undefined> {
+  /** Loads its code only for a replica, or with a backup. */
+  async #recovery(): Promise<PreparedRecovery | undefined> {
     const { context, options } = this.#parts;
-    const { backup, record, tls } = context.config;
-    const isReplica = options.join !== undefined;
-    if (!isReplica && record === undefined) return undefined;
-    const secrets = tls.peer?.secrets ?? tls.client?.secrets ?? [];
+    const { backup, record, memory } = context.config;
+    const replica = options.join?.replica;
+    if (replica === undefined && backup === undefined) return undefined;
+    const restoresItself = replica !== undefined && (replica.ephemeral || replica.failover);
+    const prepared =
+      backup && (await (await import("../../add-ons/continuous-backup/index.ts")).prepareBackup(backup, memory.limitBytes, restoresItself));
+    const secrets = replica === undefined || backup === undefined ? [] : await serviceSecrets(context.config.tls);
     const { prepareRecovery } = await import("../../add-ons/recovery/index.ts");
-    return prepareRecovery({ backup, record, secrets, isReplica, prepared, signal: context.signal });
+    return prepareRecovery({ prepared, record, secrets, replica, signal: context.signal });
   }
 
   /** Undefined with an injected transport, whose peer URLs are only names. Loads its code when used. */

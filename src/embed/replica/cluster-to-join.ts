@@ -6,7 +6,7 @@ import type { Credentials } from "../../client/index.ts";
 export interface ClusterToJoin extends Pick<ReplicaConfig, "dns" | "knownCluster" | "impliesMinVoters"> {
   readonly bootstrap?: boolean | undefined;
   readonly maxVoters?: number | undefined;
-  readonly shrinkOnClose?: boolean | undefined;
+  readonly ephemeral?: boolean | undefined;
   readonly isStandalone?: boolean;
   /** The peer URLs of the founders. Empty with `dns`, and for a store that one machine uses. */
   readonly founders: readonly string[];

@@ -7,6 +7,7 @@ import { readSecrets } from "../../base/net/cluster-secret.ts";
 import { withoutCredentials } from "../../base/text/redaction.ts";
 import { ConfigError, type ConfigProblem, type EtcdConfig, type ResolvedConfig, resolveConfig } from "../../config/config.ts";
 import { ValueError } from "../../config/go-values.ts";
+import { removalOf } from "../../config/removed-settings.ts";
 import { isSecure, isSocketFile, type ParsedUrl, parseUrl, withAddress } from "../../config/urls.ts";
 import { limitExplainer } from "../handle/program-errors.ts";
 import { rejectBuildOutput } from "../instance/directory-checks.ts";
@@ -58,7 +59,7 @@ type Report = (setting: string, message: string) => void;
 
 /** @throws ConfigError */
 export function readJoinSettings(input: JoinConfig, options: JoinOptions): JoinSettings {
-  const { peers: _list, dns: _name, bootstrapExpect: _expect, address: _own, shrinkOnClose: _shrinks, secret, ...others } = input;
+  const { peers: _list, dns: _name, bootstrapExpect: _expect, address: _own, ephemeral: _temporary, secret, ...others } = input;
   const { leaveOnClose = false, credentials: _root, bootstrap: _may, service: _names, maxVoters: _most, ...rest } = others;
   const problems: ConfigProblem[] = [];
   const report: Report = (setting, message) => void problems.push({ setting, message: withoutCredentials(message) });
@@ -69,6 +70,10 @@ export function readJoinSettings(input: JoinConfig, options: JoinOptions): JoinS
   for (const [option, value] of Object.entries(options)) {
     if (value !== undefined && !OPTIONS.includes(option as keyof JoinOptions))
       report(option, `unknown option "${option}"; joinCluster takes ${OPTIONS.join(", ")}`);
+  }
+  for (const [name, value] of Object.entries(rest)) {
+    const removal = value === undefined ? undefined : removalOf(name);
+    if (removal !== undefined) report(name, removal);
   }
   for (const option of OPTIONS) if (option in rest) report(option, `${option} belongs in the second argument of joinCluster`);
   if (typeof leaveOnClose !== "boolean" && typeof leaveOnClose !== "function" && leaveOnClose !== "statefulset") {
@@ -111,11 +116,16 @@ export function readJoinSettings(input: JoinConfig, options: JoinOptions): JoinS
   };
 }
 
-/** They show that replicas were intended. With an unset variable, each would have a store of its own. */
-function rejectUnusedCredentials(input: JoinConfig, { listen }: ResolvedConfig): void {
+/**
+ * They show that replicas were intended. With an unset variable, each would have a store of its own.
+ * A backup prevents that, and its heir needs the secret.
+ */
+function rejectUnusedCredentials(input: JoinConfig, { listen, backup }: ResolvedConfig): void {
   if (listen.peer.length > 0) return;
   const ofBothPorts =
-    listen.client.length + listen.clientHttp.length > 0 ? [] : (["secret", "clusterSecret", "clusterSecretFile"] as const);
+    backup !== undefined || listen.client.length + listen.clientHttp.length > 0
+      ? []
+      : (["secret", "clusterSecret", "clusterSecretFile"] as const);
   const unused = [...ofBothPorts, "peerCertFile" as const, "peerAutoTls" as const].find((name) => input[name]);
   if (unused === undefined) return;
   const risk = `${unused} protects no port, because neither peers nor dns is set, and each machine would have a store of its own`;
@@ -123,21 +133,23 @@ function rejectUnusedCredentials(input: JoinConfig, { listen }: ResolvedConfig):
 }
 
 function readCluster(input: JoinConfig, peers: Peers | undefined, report: Report): ClusterToJoin {
-  const { service, bootstrap, maxVoters, shrinkOnClose, credentials } = input;
+  const { service, bootstrap, maxVoters, ephemeral, credentials } = input;
   const serviceNames = service === undefined ? undefined : [service].flat();
   if (serviceNames?.length === 0 || serviceNames?.some((name) => typeof name !== "string" || !/^.{1,253}$/.test(name))) {
     report("service", `service must be a name of up to 253 characters or a list of them, not ${JSON.stringify(service)}`);
   }
-  for (const [name, value] of Object.entries({ bootstrap, shrinkOnClose })) {
+  for (const [name, value] of Object.entries({ bootstrap, ephemeral })) {
     if (value !== undefined && typeof value !== "boolean") report(name, `${name} must be a boolean, not ${JSON.stringify(value)}`);
   }
+  if (peers?.kind === "dns" && ephemeral === undefined)
+    report("ephemeral", "dns needs ephemeral: true if the disks do not outlive their replicas, as with emptyDir, and false if they do");
   const problem = maxVoters === undefined ? undefined : maxVotersProblem(maxVoters);
   if (problem !== undefined) report("maxVoters", `maxVoters ${problem}`);
   return {
     founders: peers?.kind === "list" ? peers.urls.map(({ text }) => text) : [],
     dns: peers?.kind === "dns" ? { url: peers.first.text, expect: peers.expect } : undefined,
     impliesMinVoters: input.autopilotMinVoters === undefined,
-    ...{ serviceNames, bootstrap, maxVoters, shrinkOnClose, credentials },
+    ...{ serviceNames, bootstrap, maxVoters, ephemeral, credentials },
   };
 }
 

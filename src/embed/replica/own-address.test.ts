@@ -35,7 +35,7 @@ it.each<[string, JoinConfig, string]>([
   ["a name that only it maps to loopback", { peers: "a,debian" }, "http://debian:2380 on 0.0.0.0"],
   ["its IP address, if it is not listed", { peers: "a:7000,c:7000" }, "http://10.0.0.2:7000 on 10.0.0.2"],
   ["the given address", { peers: "a:7000", address: "nat" }, "http://nat:7000 on 0.0.0.0"],
-  ["its address behind the DNS name", { dns: "all" }, "http://10.0.0.2:2380 on 10.0.0.2"],
+  ["its address behind the DNS name", { dns: "all", ephemeral: false }, "http://10.0.0.2:2380 on 10.0.0.2"],
 ])("a replica advertises %s", async (_what, config, expected) => {
   expect(await ownOf(config)).toBe(expected);
 });
@@ -43,7 +43,7 @@ it.each<[string, JoinConfig, string]>([
 it("a new replica waits while a name that could be its own does not resolve", async () => {
   expect(await ownOf({ peers: "a,late" })).toContain("do not resolve: late");
   expect(await ownOf({ peers: "a,late" }, true)).toBe("http://10.0.0.2:2380 on 10.0.0.2");
-  expect(await ownOf({ dns: "others" })).toContain("publishNotReadyAddresses");
+  expect(await ownOf({ dns: "others", ephemeral: false })).toContain("publishNotReadyAddresses");
 });
 
 it.each<[object, string]>([
@@ -62,7 +62,9 @@ it.each<[object, string]>([
   [{ peers: "https://a" }, "the client port would not"],
   [{ pears: "a" }, "pears"],
   [{ leaveOnClose: "true" }, "leaveOnClose must be"],
-  [{ shrinkOnClose: "false" }, "shrinkOnClose must be a boolean"],
+  [{ ephemeral: "false" }, "ephemeral must be a boolean"],
+  [{ dns: "all" }, "dns needs ephemeral"],
+  [{ shrinkOnClose: false }, "shrinkOnClose no longer exists. Set ephemeral"],
 ])("%j is rejected", async (config, message) => {
   await expect(ownOf(config)).rejects.toThrow(message);
 });

@@ -25,7 +25,7 @@ export interface JoinConfig extends Omit<EtcdConfig, DecidedSetting> {
   /**
    * The replicas of the first deployment, in the same order everywhere: `host`, `host:port` or peer
    * URLs, as an array or separated by commas. The default port is 2380. A new cluster is created
-   * when all of them run. Replicas that are added later need not be listed.
+   * when all of them run, after `holdfastutl init`. Replicas that are added later need not be listed.
    */
   readonly peers?: string | readonly string[] | undefined;
   /** One name, `host` or `host:port`, that resolves to the addresses of all replicas. */
@@ -41,7 +41,16 @@ export interface JoinConfig extends Omit<EtcdConfig, DecidedSetting> {
    * other machines can reach needs `insecure`.
    */
   readonly secret?: string | readonly (string | undefined)[] | undefined;
-  /** False: this replica never takes part in creating an empty cluster. Default true. */
+  /**
+   * Whether the disks end with their replicas, as an `emptyDir` does. If so, the cluster shrinks as
+   * replicas close, and new ones restore its backup after a clean stop. Otherwise closed replicas keep
+   * their votes, so that any majority can start again. Required with `dns`. Default false.
+   */
+  readonly ephemeral?: boolean | undefined;
+  /**
+   * True: an empty cluster starts whenever no member responds, as suits one that holds only locks.
+   * False: this replica never creates or restores a cluster. Default: after `holdfastutl init`.
+   */
   readonly bootstrap?: boolean | undefined;
   /**
    * The name of the service. A replica without data joins only replicas that share one of its names
@@ -60,12 +69,6 @@ export interface JoinConfig extends Omit<EtcdConfig, DecidedSetting> {
    * pod. Default false.
    */
   readonly leaveOnClose?: boolean | "statefulset" | (() => boolean | Promise<boolean>) | undefined;
-  /**
-   * Whether closing lowers the number of voters if the quorum would be lost otherwise. With
-   * false, any majority of the replicas can start again after a full stop, and a replica must leave
-   * on a scale-down. Default: false with three or more `peers`, and otherwise true.
-   */
-  readonly shrinkOnClose?: boolean | undefined;
   /** A user with the root role, if authentication is enabled. `client` logs in with it too. */
   readonly credentials?: Credentials | undefined;
 }

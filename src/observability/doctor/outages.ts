@@ -7,7 +7,8 @@ const ADVICE: readonly (readonly [RegExp, string])[] = [
   [/file.* was deleted/, "Do not stop it. Save a snapshot to another disk. It repairs itself once it has a quorum and disk space."],
   [/the disk failed a read/, "It retries by itself. Check the kernel's log for disk errors."],
   [/no lease on the cluster record/, "Repair the access to the bucket. It then resumes by itself."],
-  [/backup belongs to another store/, "Decide which store has the right data, and take one of the steps that its error names."],
+  [/backup belongs to another store/, "Decide which store has the right data, and take one of the steps that its log names."],
+  [/waits to be accepted/, "Its log says why. If the bucket fails, repair the access to it. It then resumes by itself."],
   [/restarting as a standby|a recovery replaced/, "Keep it running. It rejoins by itself."],
 ];
 

@@ -48,6 +48,8 @@ export interface ServerConfig {
   readonly standby?: boolean | undefined;
   /** A member of `joinCluster` or `holdfast join`. It needs the add-on for joining. */
   readonly isReplica?: boolean | undefined;
+  /** `--backup-url`, which the store remembers (directory/backup-file.ts). */
+  readonly backupUrl?: string | undefined;
   /** The only founder of a cluster first listens for members that know it from before. */
   readonly listensBeforeFounding?: boolean | undefined;
   readonly leaderPriority?: number | undefined;

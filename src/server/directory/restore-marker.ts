@@ -10,7 +10,7 @@ import type { Disk } from "../../base/disk.ts";
 import { type Directories, memberDirectory } from "../config/directories.ts";
 import { IDENTITY_FILE } from "./identity-file.ts";
 
-/** A member may repeat its own restore, but does not know which point an operator wanted. */
+/** An empty member sets its marker while it waits for a restore or for `init`, and discards it by itself. */
 export type Restorer = "tool" | "member";
 export const RESTORERS: readonly Restorer[] = ["tool", "member"];
 

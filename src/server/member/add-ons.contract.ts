@@ -6,7 +6,7 @@
 import type { ClusterReport, KeptWrites, RecoveryState, Vitals } from "../../api/diagnostics.contract.ts";
 import type * as api from "../../api/index.ts";
 import type { MemberChange } from "../../api/member-change.ts";
-import type { ClusterId, MemberId, Revision } from "../../base/ids.ts";
+import type { MemberId, Revision } from "../../base/ids.ts";
 import type { JoinHandlers } from "../../net/peer/index.ts";
 import type { BackendBatch } from "../../storage/backend/index.ts";
 import type { CallContext } from "../calls/services.contract.ts";
@@ -23,13 +23,12 @@ export interface Applicant {
   /** False with a custom transport, whose peer URLs are only names. */
   readonly canApply: boolean;
   readonly recovery?: PendingRecovery | undefined;
-  /** The settings with which it would found a cluster of its own. */
-  asFounder(): ServerConfig;
   /**
-   * Waits without a time limit, and reports the reason.
+   * Waits without a time limit, and reports the reason. `restored` is the origin of the backup that
+   * an operator has restored into the directory.
    * @throws BootstrapError if the leader rejects the member; the reason why the start was canceled
    */
-  place(founding: Founding): Promise<Placement>;
+  place(restored: string | undefined): Promise<Placement>;
 }
 
 /**
@@ -44,13 +43,6 @@ export interface PendingRecovery {
    * Moves any data aside, and writes the new cluster as a restore does. The files must be closed.
    */
   found(): Promise<void>;
-}
-
-export interface Founding {
-  /** The origin of the backup that an operator has restored into the directory. */
-  readonly restored?: string | undefined;
-  /** Must return true before the member founds. It may take long. */
-  readonly prepare?: (() => Promise<boolean>) | undefined;
 }
 
 export type Placement =
@@ -155,16 +147,24 @@ export interface BackupStatus {
   readonly uploadedBytes: number;
 }
 
-/** Keeps a member from serving beside a backup that belongs to another store. */
+/** Lets a member serve only while the cluster record names its store. */
 export interface BackupOwner {
-  /** Defined while the backup is known to be another store's. */
+  /** Why the member must not serve. Clients and probes get this text, so it omits the URL. */
   readonly rejection: string | undefined;
+  /** The same for an operator, with the command that ends it. */
+  readonly advice: string | undefined;
   /** Defined until the first check has a result, or the member has stopped waiting for it. */
   readonly pending: Promise<void> | undefined;
   /** The same for serializable reads and watches. It also ends for a member without a quorum. */
   readonly pendingForReads: Promise<void> | undefined;
   /** For a published member. Resolves when it may serve, and rejects if it stops before that. */
   start(): Promise<void>;
+  /** Reads the record now. Resolves with the reason why it does not name the store, if it does not. */
+  check(): Promise<string | undefined>;
+  /** The cluster may hand the record over, so the next start must check. False if that is not durable. */
+  release(): Promise<boolean>;
+  /** The field `backup` of the response to the peer request `autopilot`. */
+  readonly report: unknown;
 }
 
 /** No method throws or rejects: a failing backup never stops the member. */
@@ -194,22 +194,10 @@ export interface ContinuousBackup {
   close(): Promise<void>;
 }
 
-/** A member that is about to found a cluster. Its directories are locked and hold no data. */
-export interface FoundingSite {
-  readonly config: ServerConfig;
-  readonly deps: ServerDependencies;
-  /** Must precede the first write. Returns a directory for temporary files. */
-  begin(): Promise<string>;
-  /** The cluster that runs at a peer URL. */
-  clusterAt(url: string): Promise<ClusterId | undefined>;
-  onProgress(status: string): void;
-}
-
-/** Present with a backup, unless `--backup-restore` is off. If that is unset, it only waits. */
-export interface BackupRestorer {
-  readonly url: string;
+/** Present with a backup, for a member that is no replica. */
+export interface FoundingGate {
   /** Aborted when the start is canceled. */
   readonly signal: AbortSignal;
-  /** Writes the store and the WAL. False if there is no backup. @throws the reason to wait */
-  restore(site: FoundingSite): Promise<boolean>;
+  /** Why a member with these settings must not found an empty cluster now, with the command to run. */
+  obstacle(config: ServerConfig, deps: ServerDependencies): Promise<string | undefined>;
 }

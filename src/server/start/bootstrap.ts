@@ -6,6 +6,7 @@
 
 import type { DirectoryLock } from "../../storage/backend/index.ts";
 import { indexPlace } from "../config/directories.ts";
+import { requireRememberedBackup } from "../directory/backup-file.ts";
 import { lockGuarded } from "../directory/lock-guarded-io.ts";
 import { OwnFiles } from "../directory/own-files.ts";
 import { createDirectories } from "../directory/transitions.ts";
@@ -17,7 +18,7 @@ import { inquire, type Responses } from "./inquiry.ts";
 import { inspect, isEmpty } from "./inspect.ts";
 import { openAndRepair } from "./open-data.ts";
 import type { BootstrapOptions } from "./options.ts";
-import { Preparation } from "./preparation.ts";
+import { prepare } from "./preparation.ts";
 
 const NO_LOCK: DirectoryLock = { confirm: () => undefined, close: () => Promise.resolve() };
 
@@ -28,6 +29,7 @@ export async function bootstrap(options: BootstrapOptions): Promise<Booted> {
   const ownFiles = new OwnFiles(deps.disk, config);
   const held = config.inMemory ? deps : lockGuarded(deps, lock, ownFiles);
   try {
+    await requireRememberedBackup({ config, deps });
     // The directories must be durable before a WAL is created in them.
     if (!config.inMemory) await createDirectories({ config, deps: held });
     if (!config.inMemory) await ownFiles.adoptAll();
@@ -54,7 +56,7 @@ async function attempt(given: BootstrapOptions): Promise<MemberData | "inspect-a
   const settings: Settings = {
     config,
     canApply: applicant?.canApply === true,
-    restores: options.restorer !== undefined,
+    isGated: options.foundingGate !== undefined,
     discovers: options.discoverCluster !== undefined,
     suspectsDisk: options.suspectsDisk === true,
   };
@@ -65,12 +67,11 @@ async function attempt(given: BootstrapOptions): Promise<MemberData | "inspect-a
     // The setting may be in a unit file from the first start, when there is nothing to force.
     if (config.forceNewCluster && !config.inMemory && isEmpty(directory))
       deps.logger.warn({}, "--force-new-cluster is set, but there is no data yet; ignoring it");
-    const preparation = new Preparation(options, applicant);
     for (let responses: Responses = {}; ;) {
       const plan = decide(settings, directory, responses);
       if (plan.kind === "wait") responses = { ...responses, ...(await inquire(options, plan.question)) };
-      else if (plan.kind === "prepare") responses = { ...responses, ...(await preparation.take(plan.step)) };
-      else return await execute(plan, { ...options, directory, files, restore: preparation.restore, recovery: applicant?.recovery });
+      else if (plan.kind === "prepare") responses = { ...responses, ...(await prepare(options, applicant, plan.step)) };
+      else return await execute(plan, { ...options, directory, files, recovery: applicant?.recovery });
     }
   } catch (error) {
     await files.close();

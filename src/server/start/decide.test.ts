@@ -53,11 +53,11 @@ const NO_FILES: Directory = {
 function settingsOf({ config }: Cluster): Settings[] {
   const roles = [{}, { autopilot: true }, { isReplica: true }, { standby: true }, { discovers: true }, { inMemory: true }];
   const disks = [{}, { unsafeNoFsync: true }, { suspectsDisk: true }];
-  return product({ role: roles, disk: disks, forceNewCluster: BOTH, restores: BOTH, initialClusterState: ["new", "existing"] }).map(
-    ({ role, disk, restores, ...flags }) => ({
+  return product({ role: roles, disk: disks, forceNewCluster: BOTH, isGated: BOTH, initialClusterState: ["new", "existing"] }).map(
+    ({ role, disk, isGated, ...flags }) => ({
       config: { ...config, ...role, ...disk, ...flags } as ServerConfig,
       canApply: true,
-      restores,
+      isGated,
       discovers: "discovers" in role,
       suspectsDisk: "suspectsDisk" in disk,
     }),
@@ -146,10 +146,10 @@ function responsesTo(
       const joins = BOTH.map((byLog) => ({ outcome: "join" as const, identity: admitted, byLog }));
       const placement =
         settings.config.isReplica === true ? [...joins, { outcome: "found" as const, config }, { outcome: "recover" as const }] : joins;
-      return product({ placement, backup: settings.restores ? ["restored" as const, null] : [null] });
+      return product({ placement });
     }
-    case "backup":
-      return [{ backup: "restored" }, { backup: null }, ...clusters.slice(1).map((runningCluster) => ({ runningCluster, backup: null }))];
+    case "mayFound":
+      return [{ mayFound: true }, ...clusters.slice(1).map((runningCluster) => ({ runningCluster }))];
     case "quorum":
       return [{ quorum: null }, { quorum: { running: ["b", "c"], others: others.map(({ id }) => id) } }];
     default:
@@ -157,7 +157,7 @@ function responsesTo(
   }
 }
 
-const RESULTS = { register: "initialCluster", apply: "placement", "stage-backup": "backup" } as const;
+const RESULTS = { register: "initialCluster", apply: "placement", "await-init": "mayFound" } as const;
 
 interface Start {
   readonly settings: Settings;
@@ -198,7 +198,12 @@ function mayHaveLostData({ settings, directory: { marker, identity, data }, resp
 /** The invariants at the top of decide.ts. Each function returns true for a breach. */
 const BREACHES: Readonly<Record<string, (start: Start) => boolean>> = {
   "starts from nothing over a member's data": ({ plan, directory }) =>
-    (plan.kind === "found" || plan.kind === "restore" || (plan.kind === "join" && plan.marker === undefined)) && holdsData(directory),
+    (plan.kind === "found" || (plan.kind === "join" && plan.marker === undefined)) && holdsData(directory),
+  "founds a cluster beside a backup without an operator's word": ({ plan, settings, directory, responses }) =>
+    plan.kind === "found" &&
+    settings.isGated &&
+    directory.data.kind === "no-log" &&
+    (responses.mayFound ?? responses.placement) === undefined,
   "votes among others after it lost data": (start) => {
     const { plan } = start;
     const votes = plan.kind === "found" || plan.kind === "restart" || (plan.kind === "join" && plan.marker === undefined);
@@ -231,7 +236,7 @@ describe("the startup decision", () => {
       for (const [name, isBreach] of Object.entries(BREACHES)) if (!breaches.has(name) && isBreach(start)) breaches.set(name, start);
     }
     expect(breaches).toEqual(new Map());
-    expect([...kinds].sort()).toEqual(["clear", "force", "found", "heal", "join", "recover", "reject", "restart", "restore", "take-over"]);
+    expect([...kinds].sort()).toEqual(["clear", "force", "found", "heal", "join", "recover", "reject", "restart", "take-over"]);
   });
 
   const three = clusterOf(3);
@@ -257,7 +262,7 @@ describe("the startup decision", () => {
     ["a file copy of a single node", one, {}, own(one, { ...intact(one), gap: outdated, isCopy: true }), "restart"],
     ["data of another history", three, {}, { identity: { ...three.identity, fork: "forked" }, data: { kind: "unopened" } }, "reject"],
   ])("has the documented plans for %s", (_, cluster, flags, found, plans) => {
-    const settings = { config: { ...cluster.config, ...flags }, canApply: true, restores: false, discovers: false, suspectsDisk: false };
+    const settings = { config: { ...cluster.config, ...flags }, canApply: true, isGated: false, discovers: false, suspectsDisk: false };
     const kinds = [...startsOf(cluster, settings, { ...NO_FILES, ...found })].map(({ plan }) => plan.kind);
     expect([...new Set(kinds)].sort().join(" ")).toBe(plans);
   });

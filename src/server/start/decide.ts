@@ -3,7 +3,8 @@
  * to a plan. docs/internals/startup.md has the same rules as a table.
  *
  * Invariants, which decide.test.ts checks for every combination of inputs:
- * - Only a directory without a member's data founds a cluster, restores a backup or joins by log.
+ * - Only a directory without a member's data founds a cluster or joins by log.
+ * - A member with a backup founds a cluster only on an operator's word.
  * - A member that may have lost acknowledged data does not vote among others before it is healed,
  *   unless it runs with `--unsafe-no-fsync`.
  * - Data is set aside only if the other voters are a quorum, a leader has admitted the member, or
@@ -33,8 +34,8 @@ export interface Settings {
   readonly config: ServerConfig;
   /** The member can request its admission from a running cluster. */
   readonly canApply: boolean;
-  /** The backup is checked before a cluster is founded. */
-  readonly restores: boolean;
+  /** It has a backup, so only `holdfastutl init` lets it found a cluster. */
+  readonly isGated: boolean;
   /** The initial cluster comes from DNS or from a discovery service. */
   readonly discovers: boolean;
   /** Failed reads have stopped the member repeatedly. */
@@ -47,10 +48,9 @@ export type Plan =
   /** Decide again after this step. */
   | { readonly kind: "prepare"; readonly step: PreparationStep }
   | { readonly kind: "reject"; readonly error: Error }
-  // These four change the directory, which is then inspected again.
+  // These three change the directory, which is then inspected again.
   | { readonly kind: "take-over" }
   | { readonly kind: "clear"; readonly leftovers: "restore" | "former-member" }
-  | { readonly kind: "restore" }
   | { readonly kind: "recover"; readonly step: "begin" | "save" | "give-up" | "found" }
   | { readonly kind: "found"; readonly identity: Identity }
   /** With a marker, the member waits in quarantine for a snapshot. Otherwise it gets the log. */
@@ -97,10 +97,8 @@ function anyStart(facts: Facts): Plan {
     const isUsable = data.kind === "open" && data.mixed === undefined && data.gap?.kind !== "store-behind";
     return { kind: "recover", step: directory.recovery === "save" && !isUsable ? "give-up" : directory.recovery };
   }
-  if (directory.interruptedRestore !== undefined) {
-    const mayRepeat = directory.interruptedRestore === "member" && facts.restores;
-    return mayRepeat ? { kind: "clear", leftovers: "restore" } : reject(errors.interruptedRestore(config));
-  }
+  if (directory.interruptedRestore !== undefined)
+    return directory.interruptedRestore === "member" ? { kind: "clear", leftovers: "restore" } : reject(errors.interruptedRestore(config));
   const replaced = replacedByScript(facts);
   if (replaced !== undefined) return replaced;
   if (marker !== undefined) return inQuarantine(facts, marker);
@@ -148,11 +146,11 @@ function withoutData(facts: Facts, store: string): Plan {
   return config.initialClusterState === "existing" ? addedMember(listed) : founder(listed);
 }
 
-function applicant({ responses: { placement, backup } }: Facts): Plan {
+function applicant({ responses: { placement } }: Facts): Plan {
   if (placement === undefined) return prepare({ action: "apply" });
   if (placement.outcome === "join") return join(placement);
   if (placement.outcome === "recover") return { kind: "recover", step: "begin" };
-  return backup === "restored" ? { kind: "restore" } : { kind: "found", identity: foundingIdentity(placement.config) };
+  return { kind: "found", identity: foundingIdentity(placement.config) };
 }
 
 function join({ identity, byLog }: Pick<Extract<Placement, { outcome: "join" }>, "identity" | "byLog">): Plan {
@@ -179,18 +177,15 @@ function founder(facts: Facts): Plan {
   if (responses.urlMismatch !== null) return reject(new BootstrapError(responses.urlMismatch));
   const remote = responses.runningCluster;
   if (remote === undefined) return wait({ for: "runningCluster", urls });
-  if (remote === null) {
-    // Each founder restores the same state, unless the others form the cluster first.
-    if (facts.restores && responses.backup === undefined) return prepare({ action: "stage-backup", config, urls });
-    return responses.backup === "restored" ? { kind: "restore" } : { kind: "found", identity };
-  }
+  if (remote === null)
+    return facts.isGated && responses.mayFound !== true ? prepare({ action: "await-init", config, urls }) : { kind: "found", identity };
   const own = remote.members.find(({ id }) => id === identity.memberId);
   if (own !== undefined && hasStarted(own, remote)) return emptied(facts, own.id, remote);
   if (remote.clusterId !== identity.clusterId) return reject(errors.otherCluster(urls, remote, identity));
   // Replaced founders that lose their disks must not found the cluster a second time.
   if (own === undefined && config.autopilot === true && facts.canApply) return applicant(facts);
-  // The other founders may have restored the backup, so this one must not claim an empty history.
-  return facts.restores ? join({ identity, byLog: true }) : { kind: "found", identity };
+  // The other founders may have been restored from the backup, so this one must not claim an empty history.
+  return facts.isGated ? join({ identity, byLog: true }) : { kind: "found", identity };
 }
 
 /** `--initial-cluster-state existing`. */

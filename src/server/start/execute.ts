@@ -4,6 +4,7 @@ import { assert } from "../../base/assert.ts";
 import { hexId, type LogIndex, NO_MEMBER } from "../../base/ids.ts";
 import { isReadFault } from "../../storage/backend/index.ts";
 import { memberDirectory } from "../config/directories.ts";
+import { prepareBackupFile } from "../directory/backup-file.ts";
 import { foundingEntries } from "../directory/founding-log.ts";
 import type { HealMarker } from "../directory/heal-marker.ts";
 import { type Identity, IdentityFile } from "../directory/identity-file.ts";
@@ -16,14 +17,12 @@ import { peersOf } from "../member/peers.ts";
 import { appendDurably, type DataFiles, type OpenFiles } from "./data-files.ts";
 import { nameOf, type Plan, type PlanOf } from "./decide.ts";
 import { soleMemberLog } from "./force-new-cluster.ts";
-import type { FoundingRestore } from "./founding-restore.ts";
 import type { Directory } from "./inspect.ts";
 import type { BootstrapOptions } from "./options.ts";
 
 interface Site extends BootstrapOptions {
   readonly directory: Directory;
   readonly files: DataFiles;
-  readonly restore: FoundingRestore | undefined;
   readonly recovery: PendingRecovery | undefined;
 }
 
@@ -32,7 +31,6 @@ export async function execute(
   site: Site,
 ): Promise<MemberData | "inspect-again" | "take-over"> {
   site.deps.logger.debug({ plan: nameOf(plan) }, "executing the start plan");
-  await (plan.kind === "restore" ? site.restore?.commit() : site.restore?.discard());
   switch (plan.kind) {
     case "reject":
       throw plan.error;
@@ -40,8 +38,6 @@ export async function execute(
       return "take-over";
     case "clear":
       await (plan.leftovers === "restore" ? discardRestore(site) : forgetMember(site));
-      return "inspect-again";
-    case "restore":
       return "inspect-again";
     case "recover":
       await recover(site, plan);
@@ -190,12 +186,15 @@ async function removeOthers({ config, deps: { logger } }: Site, files: OpenFiles
 
 /** The last step of every plan that starts the member: it brings the identity file up to date. */
 async function memberData(
-  { config, deps: { disk, logger }, directory }: Site,
+  site: Site,
   files: OpenFiles,
   identity: Identity,
   how: Partial<Pick<MemberData, "fresh" | "healing" | "soleMemberFrom">>,
 ): Promise<MemberData> {
+  const { config, directory } = site;
+  const { disk, logger } = site.deps;
   const { memberId, clusterId, members, history, spared } = identity;
+  await prepareBackupFile(site, { hasRun: directory.identity !== undefined, isForced: how.soleMemberFrom !== undefined });
   const walId = config.inMemory ? undefined : await disk.fileId?.(config.walDirectory);
   const file = config.inMemory
     ? undefined

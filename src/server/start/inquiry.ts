@@ -26,8 +26,8 @@ export interface Responses {
   readonly matchedMembers?: readonly MemberRecord[];
   /** The result of the join protocol. It waits without a time limit. */
   readonly placement?: Placement;
-  /** "restored": the directory holds the continuous backup, which does not count yet. */
-  readonly backup?: "restored" | null;
+  /** `holdfastutl init` has opened the backup URL for a new store. */
+  readonly mayFound?: true;
   /** The other voters, if those that respond are a quorum. */
   readonly quorum?: { readonly running: readonly string[]; readonly others: readonly MemberId[] } | null;
   readonly badSector?: Error | null;

@@ -1,7 +1,7 @@
 /** The input of `bootstrap`. */
 import type { WalOptions } from "../../storage/wal/index.ts";
 import type { ServerConfig, ServerDependencies } from "../config/config.ts";
-import type { Applicant, BackupRestorer, Takeover } from "../member/add-ons.contract.ts";
+import type { Applicant, FoundingGate, Takeover } from "../member/add-ons.contract.ts";
 import type { WaitReporter } from "../member/wait-reporter.ts";
 import type { StateOptions } from "../state/state.ts";
 import type { FetchMembers } from "./running-members.ts";
@@ -17,7 +17,7 @@ export interface BootstrapOptions {
   readonly discoverCluster?: (() => Promise<ServerConfig["initialCluster"]>) | undefined;
   /** Called before each inspection, with the dependencies of the locked directory. */
   readonly applicant?: ((deps: ServerDependencies) => Promise<Applicant>) | undefined;
-  readonly restorer?: BackupRestorer | undefined;
+  readonly foundingGate?: FoundingGate | undefined;
   readonly takeover?: Takeover | undefined;
   /** See `ServerOptions.suspectsDisk`. */
   readonly suspectsDisk?: boolean | undefined;

@@ -3,10 +3,10 @@ import type { PeerTransport } from "../../net/peer/index.ts";
 import type { ServerConfig, ServerDependencies } from "../config/config.ts";
 import type {
   Applicant,
-  BackupRestorer,
   ClusterManager,
   ContinuousBackup,
   Diagnostics,
+  FoundingGate,
   Takeover,
   TxnAdmission,
 } from "../member/add-ons.contract.ts";
@@ -20,7 +20,7 @@ export interface AddOns {
     | ((member: Built<"startup" | "shutdown" | "consensus" | "publisher" | "background">, endStreams: () => void) => ContinuousBackup)
     | undefined;
   /** Default: a new cluster starts empty. */
-  readonly restorer?: BackupRestorer | undefined;
+  readonly foundingGate?: FoundingGate | undefined;
   readonly createAdmission?: ((space: SpaceView) => TxnAdmission) | undefined;
   readonly createDiagnostics?: ((member: ServingMember) => Diagnostics) | undefined;
   /** Default: etcd's files are not recognized. */

@@ -39,9 +39,7 @@ export class Startup {
   get notReadyReason(): string | undefined {
     const { publisher, backup } = this.#member();
     if (!publisher.published) return this.obstacle;
-    return backup?.owner?.pending === undefined
-      ? backup?.owner?.rejection?.replace("holdfast: ", "")
-      : "checking which store owns the backup";
+    return backup?.owner?.pending === undefined ? backup?.owner?.advice : "checking which store owns the backup";
   }
 
   /** What keeps a member from serving, given that it cannot. */

@@ -1,9 +1,8 @@
 /**
  * Determines which timelines of an archive continue or replace which others.
  *
- * Invariant: a timeline is replaced only by one that continues this archive's data, and only while
- * it still ends where that successor found it. A manual restore also needs `--replace` or
- * `backup promote`. So neither an empty redeployment nor a drill replaces anything.
+ * Invariant: a timeline is replaced only by the first one of a store that has got the cluster record,
+ * or by `backup promote`, and only while it still ends where that successor found it.
  *
  * Invariant: the retention deletes no change that exists only in an older timeline.
  *
@@ -13,7 +12,7 @@
 import type { Revision, Term } from "../../../base/ids.ts";
 import type { Bucket } from "../bucket/bucket.ts";
 import { listLastObjects, listSnapshots, listTimelines, type Snapshots } from "./listing.ts";
-import { type ArchiveObject, creationTimeOf, newestOf, originPath } from "./names.ts";
+import { type ArchiveObject, creationTimeOf, historyIdentityOfTimeline, newestOf, originPath } from "./names.ts";
 import { type Header, intactHeader, type Origin } from "./object.ts";
 
 /** A restore raises the revision by this much, because clients saw some that the archive lacks. */
@@ -105,7 +104,9 @@ export function defaultTimelines(all: readonly Summary[]): readonly Summary[] {
   const current = currentTimelines(all);
   const last = current.at(-1);
   if (last === undefined || last.origin?.isGuest === true || (last.origin?.isRecovered !== true && last.prunedUpTo < 0)) return current;
-  return current.every((one) => one === last || one.newest.timeMs <= creationTimeOf(last.name)) ? [last] : current;
+  const precedes = ({ name, newest }: Summary): boolean =>
+    historyIdentityOfTimeline(name) !== historyIdentityOfTimeline(last.name) && newest.timeMs <= creationTimeOf(last.name);
+  return current.every((one) => one === last || precedes(one)) ? [last] : current;
 }
 
 export function timelinesText(timelines: readonly Summary[]): string {

@@ -50,9 +50,9 @@ export interface Origin {
    * the parent, and also has timelines that were restored only in part.
    */
   readonly ancestors: readonly string[];
-  /** It has no parent, but began with a snapshot file or with `--force-new-cluster`. */
+  /** Written up to 0.10.0: it has no parent, but began with a snapshot file or with `--force-new-cluster`. */
   readonly isRecovered?: boolean | undefined;
-  /** It comes from a manual restore without `--replace`, and began beside a current timeline. */
+  /** Written up to 0.10.0: it comes from a restore without `--replace`, beside a current timeline. */
   readonly isGuest?: true | undefined;
   /** An operator has chosen it with `backup promote`. */
   readonly isPromoted?: true | undefined;

@@ -45,6 +45,10 @@ export function isArchived(key: Uint8Array): boolean {
   );
 }
 
+export function isRevision(record: RecordReader): boolean {
+  return record.kind === RecordKind.put && record.key[0] === RowSpace.revision;
+}
+
 /** A block that is being filled. Written bytes never change. */
 export class Block {
   readonly #bytes: Uint8Array;

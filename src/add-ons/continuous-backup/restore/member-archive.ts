@@ -1,7 +1,7 @@
 /** Opens the archive for one attempt of a member to restore it. */
 import { dirname } from "node:path";
 import type { BackupConfig } from "../../../config/backup-settings.ts";
-import type { FoundingSite } from "../../../server/member/add-ons.contract.ts";
+import type { ServerDependencies } from "../../../server/config/config.ts";
 import { threadedCodec } from "../../../storage/backend/segments/codec.ts";
 import { openBucket } from "../bucket/open-bucket.ts";
 import { patientBucket } from "../bucket/patient-bucket.ts";
@@ -11,7 +11,9 @@ import type { Archive } from "./archive.ts";
 
 const PROGRESS_MS = 2000;
 
-interface Reader extends Pick<FoundingSite, "deps" | "onProgress"> {
+interface Reader {
+  readonly deps: ServerDependencies;
+  readonly onProgress: (status: string) => void;
   readonly signal: AbortSignal;
   /** Whether its reads outlast an outage of the bucket. */
   readonly isPatient: boolean;
@@ -31,7 +33,7 @@ export async function withMemberArchive<T>(config: BackupConfig, reader: Reader,
   };
   const onWarning = (reason: string): void => logger.warn({ reason }, "the backup has a defect");
   if (address.kind === "file" && !(await disk.exists(dirname(address.directory)))) {
-    throw new ArchiveError(`${dirname(address.directory)} does not exist: mount it, or create it for a first deployment`);
+    throw new ArchiveError(`${dirname(address.directory)} does not exist: mount it`);
   }
   const cipher = identityFile === undefined ? undefined : await (await import("../format/encryption.ts")).decryptWith(identityFile);
   const timed = new TimedBucket(await openBucket(address, "member"), address.url, clock);

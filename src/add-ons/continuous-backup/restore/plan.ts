@@ -12,6 +12,8 @@ export interface Target {
   readonly timeMs?: number | undefined;
   /** The log indexes between which the time lies. Times outside them are ignored. */
   readonly within?: { readonly after: LogIndex; readonly upTo: LogIndex } | undefined;
+  /** The ID of the last point of the branch to follow (see `branches.ts`). */
+  readonly branch?: string | undefined;
 }
 
 export function isPast({ revision, timeMs, within }: Target, state: Pick<Point, "index" | "revision" | "timeMs">): boolean {
@@ -57,12 +59,12 @@ export function placeTime(timeline: Timeline, target: Target): Target {
     if (point.timeMs > timeMs || (next !== undefined && next.timeMs <= timeMs)) return [];
     return { after: point.index, upTo: (next ?? point).index, ms: (next?.timeMs ?? timeMs) - point.timeMs };
   });
-  return { timeMs, within: steps.sort((a, b) => a.ms - b.ms)[0] };
+  return { ...target, within: steps.sort((a, b) => a.ms - b.ms)[0] };
 }
 
 /** A snapshot and the changes after it. Undefined if the target is not restorable. */
 export function planRestore(timeline: Timeline, target: Target): ArchiveObject[] | undefined {
-  const range = timeline.ranges().findLast((one) => contains(timeline, one, target));
+  const range = rangeWith(timeline, target);
   if (range === undefined) return undefined;
   const plan: ArchiveObject[] = [];
   for (let point = timeline.point(range.to.id) as ArchiveObject; ; point = timeline.point(point.parent) as ArchiveObject) {
@@ -72,6 +74,10 @@ export function planRestore(timeline: Timeline, target: Target): ArchiveObject[]
     plan.push(snapshot ?? point);
     if (snapshot !== undefined) return plan.reverse();
   }
+}
+
+export function rangeWith(timeline: Timeline, target: Target): Range | undefined {
+  return timeline.ranges().findLast((one) => contains(timeline, one, target));
 }
 
 function contains({ newest }: Timeline, { from, to }: Range, target: Target): boolean {

@@ -15,13 +15,14 @@ import { ArchiveError, DamagedObjectError } from "../errors.ts";
 import type { Summary } from "../format/lineage.ts";
 import { type ArchiveObject, parsePath } from "../format/names.ts";
 import { decodeObject } from "../format/object.ts";
-import { type Mark, RecordKind, RecordReader } from "../format/records.ts";
+import { isRevision, type Mark, RecordKind, RecordReader } from "../format/records.ts";
 import type { Archive } from "./archive.ts";
+import { onlyBranch, rejectDifferingBranches } from "./branches.ts";
 import { downloads } from "./downloads.ts";
 import { explainUnrestorable } from "./explain.ts";
-import { isPast, placeTime, planRestore, pointText, type Target } from "./plan.ts";
+import { isPast, placeTime, planRestore, pointText, rangeWith, type Target } from "./plan.ts";
 import { timeDoubt } from "./time-doubt.ts";
-import { readTimeline, type Timeline } from "./timeline.ts";
+import { type Range, readTimeline, type Timeline } from "./timeline.ts";
 
 /** Receives the revisions of a restore, which do not fit in memory. */
 export interface RevisionSink {
@@ -29,10 +30,6 @@ export interface RevisionSink {
   reset(): Promise<void> | void;
   /** Records up to the target. Those for which {@link isRevision} holds come in their order. */
   add(block: Uint8Array): Promise<void> | void;
-}
-
-export function isRevision(record: RecordReader): boolean {
-  return record.kind === RecordKind.put && record.key[0] === RowSpace.revision;
 }
 
 export interface Replayed {
@@ -48,9 +45,9 @@ export async function replayFrom(archive: Archive, { name, snapshots }: Summary,
   const read = async (from?: number): Promise<Timeline> => {
     const timeline = await readTimeline(archive, name, from);
     if (timeline === undefined) throw new ArchiveError(`timeline ${name} was deleted during the restore`);
-    return timeline;
+    return target.branch === undefined ? timeline : onlyBranch(timeline, target.branch);
   };
-  const snapshot = target.timeMs === undefined ? snapshots.findLast((one) => !isPast(target, one)) : undefined;
+  const snapshot = (target.timeMs ?? target.branch) === undefined ? snapshots.findLast((one) => !isPast(target, one)) : undefined;
   const timeline = await read(snapshot?.sequence);
   return replay(archive, timeline, placeTime(timeline, target), sink, read);
 }
@@ -77,6 +74,7 @@ export async function replay(
       for (const { path } of damage) timeline.exclude(parsePath(path) as ArchiveObject);
       continue;
     }
+    await rejectDifferingBranches(archive, timeline, (rangeWith(timeline, target) as Range).to, target);
     await sink.reset();
     try {
       const replayed = await replayPlan(archive, plan, target, sink);

@@ -5,8 +5,8 @@ import { plainBytes } from "../../../base/bytes/bytes.ts";
 import type { Disk, DiskFile } from "../../../base/disk.ts";
 import type { BackendRow } from "../../../storage/backend/index.ts";
 import type { BackupInput } from "../../offline/index.ts";
-import { RecordReader } from "../format/records.ts";
-import { isRevision, type RevisionSink } from "./replay.ts";
+import { isRevision, RecordReader } from "../format/records.ts";
+import type { RevisionSink } from "./replay.ts";
 
 /** The file has no name, so it disappears even if the process is killed. */
 export async function openTemporaryFile(disk: Disk, path: string): Promise<DiskFile> {

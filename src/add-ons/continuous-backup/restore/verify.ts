@@ -5,12 +5,12 @@ import { DamagedObjectError } from "../errors.ts";
 import { listSnapshots } from "../format/listing.ts";
 import { type ArchiveObject, parsePath } from "../format/names.ts";
 import { decodeObject, type Header } from "../format/object.ts";
-import { RecordReader } from "../format/records.ts";
+import { isRevision, RecordReader } from "../format/records.ts";
 import type { Archive } from "./archive.ts";
 import { downloads } from "./downloads.ts";
 import { explainUnrestorable } from "./explain.ts";
 import { planRestore } from "./plan.ts";
-import { isRevision, ReplayState } from "./replay.ts";
+import { ReplayState } from "./replay.ts";
 import type { Timeline } from "./timeline.ts";
 
 export interface Verified {

@@ -57,11 +57,11 @@ export async function writePoint(archive: Archive, choice: Choice, file: DiskFil
     if (!Number.isSafeInteger(revision + bump)) throw new ArchiveError(`revision ${revision + bump} is too large`);
     await writeSnapshotFile(file, replayed, spool, { bumpTo: bump === 0 ? undefined : revision + bump, onProgress: archive.onProgress });
     const { newest } = timeline;
-    const wholeUpTo = replayed.mark.index >= newest.index && revision >= newest.revision ? newest.index : undefined;
+    const isWhole = target.branch === undefined && replayed.mark.index >= newest.index && revision >= newest.revision;
     return {
       timeline: timeline.name,
       endedAt: newest.revision,
-      wholeUpTo,
+      wholeUpTo: isWhole ? newest.index : undefined,
       revision,
       timeMs,
       bump,

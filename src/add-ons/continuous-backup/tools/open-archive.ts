@@ -27,9 +27,22 @@ export interface PointOptions extends ArchiveOptions {
 }
 
 /** `timelines` is oldest first. @throws ArchiveError for a bad URL, or one without a backup */
-export async function withArchive<T>(
+export function withArchive<T>(options: ArchiveOptions, work: (archive: Archive, timelines: readonly Summary[]) => Promise<T>): Promise<T> {
+  return withBucket(options, async (archive) => {
+    const timelines = await readSummaries(archive.bucket, archive.signal);
+    if (timelines.length === 0) throw noBackupAt(options.url);
+    return work(archive, timelines);
+  });
+}
+
+export function noBackupAt(url: string): Error {
+  return new ArchiveError(`there is no backup at ${url}: compare the URL with the members' --backup-url`);
+}
+
+/** The URL may be unused. @throws ArchiveError for a bad one */
+export async function withBucket<T>(
   options: ArchiveOptions,
-  work: (archive: Archive, timelines: readonly Summary[], conditional: ConditionalBucket) => Promise<T>,
+  work: (archive: Archive, conditional: ConditionalBucket) => Promise<T>,
 ): Promise<T> {
   const { url, identityFile, pluginUser, onProgress, onWarning } = options;
   const address = addressOf(url);
@@ -40,16 +53,14 @@ export async function withArchive<T>(
   const abort = new AbortController();
   const { signal } = abort;
   try {
-    const timelines = await readSummaries(bucket, signal);
-    if (timelines.length === 0) throw new ArchiveError(`there is no backup at ${url}: compare the URL with the members' --backup-url`);
-    return await work({ url, bucket, coding: { codec: threadedCodec, cipher }, signal, onProgress, onWarning }, timelines, opened);
+    return await work({ url, bucket, coding: { codec: threadedCodec, cipher }, signal, onProgress, onWarning }, opened);
   } finally {
     abort.abort();
     bucket.close();
   }
 }
 
-function addressOf(url: string): BucketAddress {
+export function addressOf(url: string): BucketAddress {
   try {
     return parseBucketUrl(url);
   } catch (error) {

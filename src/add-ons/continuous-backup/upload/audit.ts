@@ -51,11 +51,11 @@ export class Audit {
     if (names.length === 1 || (names.join() === this.#harmless && this.#runs % LINEAGE_EVERY !== 0)) return;
     const all = await readSummaries(bucket, signal);
     const own = all.find(({ name }) => name === timelineOf(tail));
-    // A drill looks like this cluster's successor until this timeline grows.
+    // Another timeline looks like this cluster's successor until this one grows.
     const [current, byDefault] = [currentTimelines(all), defaultTimelines(all)];
     const isReplaced = own !== undefined && all.some((other) => other.origin !== undefined && replaces(other, own));
     if (isReplaced || (own !== undefined && current.includes(own) && !byDefault.includes(own))) this.#writer.requestMark();
-    const rivals = (config.restore === "auto" ? current : byDefault).filter((one) => one !== own && one.newest.revision > 1);
+    const rivals = byDefault.filter((one) => one !== own && one.newest.revision > 1);
     this.#harmless = rivals.length === 0 ? names.join() : undefined;
     if (rivals.length === 0) return;
     throw new ArchiveError(

@@ -1,4 +1,5 @@
 import type { BackupConfig } from "../../../config/backup-settings.ts";
+import type { BackupOwner } from "../../../server/member/add-ons.contract.ts";
 import type { Parts } from "../../../server/member/parts.ts";
 import type { Pressure } from "../../../server/space/pressure.ts";
 import type { Bucket } from "../bucket/bucket.ts";
@@ -6,6 +7,14 @@ import type { Coding } from "../format/object.ts";
 
 export interface UploaderParts extends Parts<"startup" | "shutdown" | "consensus" | "publisher"> {
   readonly background: { readonly space: { readonly pressure: Pressure } };
+}
+
+/** Says whether the store may upload (src/add-ons/recovery/owner). */
+export interface UploadOwner extends BackupOwner {
+  /** Resolves if it may. @throws why it may not */
+  confirm(mustReread: boolean): Promise<void>;
+  /** Resolves after the context's signal, when it no longer uses the store. */
+  closed(): Promise<void>;
 }
 
 /** Bounds that no flag sets. The simulator lowers them to reach them cheaply. */

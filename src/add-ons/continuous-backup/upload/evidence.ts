@@ -27,9 +27,18 @@ function identityOf({ clusterId, consensus }: UploaderParts): string {
   return `${hexId(clusterId)}/${historyIdentityText(consensus.guard.historyIdentity)}`;
 }
 
+function unknownIdentity({ clusterId }: UploaderParts): string {
+  return `${hexId(clusterId)}/${historyIdentityText(undefined)}`;
+}
+
+/** The {@link historyIdentityDigest} of this cluster while it has no history identity. */
+export function digestBeforeIdentity(member: UploaderParts): string {
+  return shortDigest(unknownIdentity(member));
+}
+
 /** True if this cluster wrote the timeline's last point before it had a history identity. */
 export async function precedesIdentity(member: UploaderParts, { name, newest, header }: Summary): Promise<boolean> {
-  const identity = `${hexId(member.clusterId)}/${historyIdentityText(undefined)}`;
+  const identity = unknownIdentity(member);
   return historyIdentityOfTimeline(name) === shortDigest(identity) && (await judge(member, newest, header ?? {}, identity)) === "own";
 }
 
@@ -38,7 +47,7 @@ export function historyIdentityDigest(member: UploaderParts): string {
   return shortDigest(identityOf(member));
 }
 
-/** A later founder contacts these URLs, to find out whether this cluster still runs. */
+/** A later recovery contacts these URLs, to find out whether this cluster still runs. */
 export function clusterOf({ clusterId, state }: UploaderParts): Header["cluster"] {
   const voters = state.membership.list().filter(({ isLearner }) => !isLearner);
   const peerUrls = voters.flatMap(({ peerUrls }) => peerUrls).sort();

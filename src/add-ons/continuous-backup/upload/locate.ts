@@ -8,8 +8,7 @@
  *    store that is not compacted past the point.
  * 3. With a gap and a new snapshot.
  *
- * With automatic restore, a replica that has lost its leader, or closes last, uploads what it has
- * applied.
+ * A replica that has lost its leader, or closes last, uploads what it has applied.
  */
 import { ArchiveError, DamagedObjectError } from "../errors.ts";
 import { listLastObjects, listObjects, listSnapshots, listTimelines } from "../format/listing.ts";

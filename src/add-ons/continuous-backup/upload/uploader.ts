@@ -26,9 +26,8 @@ import { damageIn } from "../../../server/failures/damage.ts";
 import type { BackupStatus, ContinuousBackup } from "../../../server/member/add-ons.contract.ts";
 import type { BackendBatch } from "../../../storage/backend/index.ts";
 import { type ArchiveObject, newestOf, timelineOf } from "../format/names.ts";
-import type { Ownership } from "../owner/ownership.ts";
 import { Audit } from "./audit.ts";
-import type { UploadContext, UploaderParts } from "./context.ts";
+import type { UploadContext, UploaderParts, UploadOwner } from "./context.ts";
 import { Expiry } from "./expiry.ts";
 import { Failures, type Task } from "./failures.ts";
 import { type HeldCopy, holdCopy } from "./held-copy.ts";
@@ -50,7 +49,7 @@ const STANDBY_MS = 10_000;
 const TAKEOVER_STEP_MS = 5000;
 
 export class Uploader implements ContinuousBackup {
-  readonly owner: Ownership | undefined;
+  readonly owner: UploadOwner | undefined;
   readonly #context: UploadContext;
   readonly #member: UploaderParts;
   readonly #clock: Clock;
@@ -90,7 +89,7 @@ export class Uploader implements ContinuousBackup {
   /** It drains, and has found the archive ahead of itself. */
   #isOvertaken = false;
 
-  constructor(context: Omit<UploadContext, "signal">, createOwner?: (context: UploadContext) => Ownership) {
+  constructor(context: Omit<UploadContext, "signal">, createOwner?: (context: UploadContext) => UploadOwner) {
     const { member, limits } = context;
     this.#context = { ...context, signal: this.#abort.signal };
     this.owner = createOwner?.(this.#context);
@@ -274,8 +273,8 @@ export class Uploader implements ContinuousBackup {
     const { config, limits } = this.#context;
     const untilRecheckMs = (): number => this.#locatedMs + limits.recheckMs - this.#clock.monotonicMs();
     if (!this.#uploading) await this.#beginUploading();
-    // Until its first snapshot, an owner that fails to upload can lose the claim as abandoned.
-    else if (this.owner !== undefined) await this.owner.confirm(this.#writer.snapshot === undefined && this.#failures.any);
+    // The record may have changed hands during an outage.
+    else if (this.owner !== undefined) await this.owner.confirm(this.#failures.count("changes") > 0);
     if ((untilRecheckMs() <= 0 || this.#writer.hasOutdatedName) && !(await this.#locate())) return;
     const before = this.#writer.uploadedBytes;
     try {
@@ -307,10 +306,10 @@ export class Uploader implements ContinuousBackup {
   async #beginUploading(): Promise<void> {
     this.#uploading = true;
     this.#locatedMs = Number.NEGATIVE_INFINITY;
-    if (this.#journal.covers(this.#archived?.index ?? 0, this.#member.state.appliedIndex)) return this.owner?.confirm();
+    if (this.#journal.covers(this.#archived?.index ?? 0, this.#member.state.appliedIndex)) return this.owner?.confirm(false);
     const { copy, release } = await holdCopy(this.#member);
     try {
-      if (this.owner !== undefined) await this.owner.confirm();
+      if (this.owner !== undefined) await this.owner.confirm(false);
       const tail = (await this.#locate()) && !this.#writer.canAppend ? this.#writer.tail : undefined;
       if (tail !== undefined && tail.index < copy.position.index && tail.revision >= copy.compactRevision)
         await this.#writer.advanceTo(copy);

@@ -8,6 +8,7 @@
  * 2. A replica founds only if all its founders, itself included, have pledged to this attempt.
  * 3. A pledge ends only when its receiver shows that it has given that attempt up. Silence ends
  *    nothing.
+ * 4. A replica founds or pledges only if a founder has an operator's word, or a restored store.
  *
  * So two clusters can arise only from founders that have no data directory in common.
  *
@@ -17,11 +18,8 @@
  *    founds after that, and joins no other cluster.
  * 3. Otherwise it listens for 1.5 s. Every address that it knows must then respond as an empty
  *    replica of its service. An address counts for 10 s after it has left DNS.
- * 4. The first founder restores the continuous backup, if it is set to. It does so before any
- *    pledge, so that its loss during a long restore blocks no other replica. The result is void
- *    until step 6.
- * 5. It records an attempt. The others record a pledge to it.
- * 6. With all pledges, it creates a cluster as its only member, with a random suffix on the token.
+ * 4. The first founder records an attempt. The others record a pledge to it.
+ * 5. With all pledges, it creates a cluster as its only member, with a random suffix on the token.
  *
  * A replica that was restored as a single-node cluster is a founder with data, and comes first. The
  * leader admits another one only if the cluster began with the same backup. Any other single-node
@@ -42,7 +40,9 @@ export interface Round {
   readonly contactedBy: readonly string[];
   /** Running members have had the time to contact this process. */
   readonly hasListened: boolean;
+  /** An empty cluster may start. Otherwise `advice` may say how to permit that. */
   readonly bootstrap: boolean;
+  readonly advice?: string | undefined;
   /** See `JoinRequest.restored`. */
   readonly restored: string | undefined;
   /** Random, for a new attempt. */
@@ -106,7 +106,8 @@ function found(record: ReplicaRecord, round: Round): ApplicantStep {
   const founders = foundersIn(record, round);
   if (typeof founders === "string") return wait(free, founders);
   const first = founders.find(({ restored }) => restored !== undefined) ?? (founders[0] as Listed);
-  if (!round.bootstrap && first.restored === undefined) return wait(free, "no member of a cluster responds, and bootstrap is disabled");
+  if (!round.bootstrap && first.restored === undefined)
+    return wait(free, round.advice ?? "no member of a cluster responds, and bootstrap is disabled");
   if (!round.hasListened) return wait(free);
   if (first.id !== id) {
     if (first.pledge?.to === first.id) return wait({ ...free, pledge: first.pledge });

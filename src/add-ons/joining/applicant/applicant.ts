@@ -2,13 +2,15 @@
 
 import { pause } from "../../../base/async/waiting.ts";
 import { hexId } from "../../../base/ids.ts";
+import { NO_BACKUP } from "../../../base/no-backup.ts";
+import { shellWord } from "../../../base/text/shell-word.ts";
 import { ConfigError } from "../../../config/config-error.ts";
 import type { Announcement, PeerTransport } from "../../../net/peer/index.ts";
 import type { ServerConfig, ServerDependencies } from "../../../server/config/config.ts";
 import { clusterIdOf, memberIdOf } from "../../../server/config/ids.ts";
 import { identityFromJson } from "../../../server/directory/identity-file.ts";
 import { BootstrapError } from "../../../server/failures/bootstrap-error.ts";
-import type { Applicant, Founding } from "../../../server/member/add-ons.contract.ts";
+import type { Applicant } from "../../../server/member/add-ons.contract.ts";
 import { LISTEN_MS } from "../../../server/member/peers.ts";
 import type { JoinClient } from "../join-client.ts";
 import {
@@ -24,7 +26,7 @@ import {
 import type { Recovery, Verdict } from "../recovery.contract.ts";
 import type { ReplicaFile, ReplicaRecord } from "../replica-record.ts";
 import { hasAddress, serviceMismatch } from "../service.ts";
-import { type ApplicantStep, applicantStep, founderOf } from "./applicant-step.ts";
+import { type ApplicantStep, applicantStep, founderOf, type Round } from "./applicant-step.ts";
 import { assertSafeApplicantStep } from "./invariants.ts";
 import { RecentUrls } from "./recent-urls.ts";
 import { newClusterToken, replicaFlags } from "./replica-flags.ts";
@@ -55,22 +57,20 @@ interface Site {
 }
 
 export function applicantAt(site: Site): Applicant {
-  const { deps, joinClient, recovery } = site;
+  const { joinClient, recovery } = site;
   const record = site.file?.record;
   const config = record === undefined ? site.config : replicaFlags(site.config, record.founding);
   return {
     config,
     canApply: joinClient.hasNetwork,
     recovery: recovery?.pending(),
-    asFounder: () => replicaFlags(config, newClusterToken(config, deps)),
-    async place(founding) {
-      const placed = await new Application({ ...site, config }, record, founding).run().catch(async (error: unknown) => {
+    async place(restored) {
+      const placed = await new Application({ ...site, config }, record, restored).run().catch(async (error: unknown) => {
         await recovery?.close();
         throw error;
       });
       if (placed.outcome === "recover") return placed;
       if (placed.outcome === "join") return { outcome: "join", identity: identityFromJson(placed.identity), byLog: placed.byLog === true };
-      while ((await founding.prepare?.()) === false);
       return { outcome: "found", config: replicaFlags(config, placed.token) };
     },
   };
@@ -80,26 +80,26 @@ class Application {
   readonly #options: Site;
   readonly #replica: ReplicaConfig | undefined;
   readonly #restored: string | undefined;
-  readonly #prepare: Founding["prepare"];
   #record: ReplicaRecord;
   /** With DNS: its addresses, and those of other founders, whose DNS responses may differ. */
   readonly #founders: RecentUrls;
   /** Other addresses at which a member may run. */
   readonly #leads: RecentUrls;
   #contactedBy: string | undefined;
+  /** See `Founder.hasWord`. */
+  #hasWord = false;
   /** The members that have made contact. Voters do so once a second. */
   readonly #voters: RecentUrls;
   /** Where the leader responded in the last round. Only it can admit this process. */
   #leaderUrl: string | undefined;
 
-  constructor(options: Site, stored: ReplicaRecord | undefined, { restored, prepare }: Founding) {
+  constructor(options: Site, stored: ReplicaRecord | undefined, restored: string | undefined) {
     const { deps, joinClient } = options;
     const record = stored ?? { id: "", clusters: [] };
     const known = joinClient.replica?.knownCluster;
     this.#replica = joinClient.replica;
     this.#options = options;
     this.#restored = restored;
-    this.#prepare = prepare;
     const isRecovered = record.founding !== undefined && record.recovery !== undefined && "successor" in record.recovery;
     this.#record = known === undefined || isRecovered ? record : { id: record.id, clusters: [known] };
     this.#founders = new RecentUrls(deps.clock, KEEP_MS);
@@ -126,8 +126,6 @@ class Application {
       step = next;
       const { record, action } = step;
       if (record.pledge !== undefined) this.#rejectOpenFounder();
-      // It prepares before the pledges, because a founder that is lost after them blocks the others.
-      if (record.pledge?.to === record.id && this.#record.pledge === undefined && (await this.#prepare?.()) === false) continue;
       if (await this.#store(record)) progressMs = deps.clock.monotonicMs();
       if (action.outcome === "join") return action;
       if (action.outcome === "found") return this.#found();
@@ -157,6 +155,7 @@ class Application {
     const responses: Responses = new Map([...received].map(([url, response]) => [url, this.#checked(url, response, seeds)]));
     this.#rejectSinglePeer(responses, hasListened);
     this.#rejectOpenJoiner(responses);
+    this.#rejectJoinerWithoutBackup(responses);
     for (const { cluster } of fromMembers(responses)) this.#leads.add(cluster.peerUrls);
     if (replica === undefined && fromMembers(responses).length === 0) {
       return { record: this.#record, action: { outcome: "wait", reason: "no member of --initial-cluster has responded" } };
@@ -166,13 +165,14 @@ class Application {
     if (successor !== undefined) await this.#store({ id: this.#record.id, clusters: [successor] });
     const verdict = await this.#verdict();
     if (verdict.outcome === "recover") return "recover";
+    const isPassedOn = founders.map((url) => responses.get(url)).some((one) => one?.outcome === "no-cluster" && one.founder.hasWord);
     const step = applicantStep(this.#record, {
       ...{ ownUrls, founders, responses, restored: this.#restored },
       // An address that made contact during this round has not been checked yet.
       hasListened: hasListened && this.#leads.urls().every((url) => responses.has(url)),
       expect: replica?.dns?.expect ?? founders.length,
       contactedBy: this.#contactedBy === undefined ? [] : [this.#contactedBy],
-      bootstrap: replica?.bootstrap === true && verdict.outcome === "no-record",
+      ...(await this.#permission(verdict, isPassedOn)),
       nonce: deps.random.bits64().toString(16),
     });
     assertSafeApplicantStep(this.#record, { founders, responses }, step);
@@ -181,6 +181,17 @@ class Application {
     if (verdict.outcome !== "wait" || verdict.reason === undefined || step.action.outcome !== "wait") return step;
     const ofMember = step.applyTo === undefined ? undefined : step.action.reason;
     return { ...step, action: { outcome: "wait", reason: ofMember === undefined ? verdict.reason : `${ofMember}; ${verdict.reason}` } };
+  }
+
+  /** `isPassedOn`: another founder has an operator's word. */
+  async #permission(verdict: Verdict, isPassedOn: boolean): Promise<Pick<Round, "bootstrap" | "advice">> {
+    const { config, file } = this.#options;
+    const setting = this.#replica === undefined ? false : this.#replica.bootstrap;
+    this.#hasWord = setting ?? (await file?.hasWord()) === true;
+    if (setting === false || verdict.outcome !== "unused") return { bootstrap: setting !== false && verdict.outcome === "open" };
+    const init = `For a first deployment, run once: holdfastutl init --data-dir ${shellWord(config.dataDirectory)}`;
+    const advice = verdict.advice ?? `no member of a cluster responds. If this service has run before, start its replicas. ${init}`;
+    return { bootstrap: this.#hasWord || isPassedOn, advice };
   }
 
   /**
@@ -200,12 +211,19 @@ class Application {
   #rejectOpenJoiner(responses: Responses): void {
     const open = this.#replica?.openClientPort;
     if (open !== undefined && fromMembers(responses).some(({ cluster }) => cluster.hasAuthentication === false))
-      throw new ConfigError([open.problem]);
+      throw new ConfigError([open]);
+  }
+
+  /** The store remembers its backup also on a new disk. */
+  #rejectJoinerWithoutBackup(responses: Responses): void {
+    if (this.#options.config.backupUrl !== undefined || !fromMembers(responses).some(({ cluster }) => cluster.hasBackup === true)) return;
+    const message = `the cluster has a backup, and this member has none; set --backup-url to its URL, or to "${NO_BACKUP}" to remove it`;
+    throw new ConfigError([{ setting: "backup-url", message }]);
   }
 
   #rejectOpenFounder(): void {
     const open = this.#replica?.openClientPort;
-    if (open !== undefined && !open.mayRestore && this.#restored === undefined) throw new ConfigError([open.problem]);
+    if (open !== undefined && this.#restored === undefined) throw new ConfigError([open]);
   }
 
   /** Invariant: a round that may lead to a founding goes to all addresses. */
@@ -219,7 +237,7 @@ class Application {
   /** An operator's restore into this directory comes before any recovery. */
   async #verdict(): Promise<Verdict> {
     const { recovery } = this.#options;
-    return recovery === undefined || this.#restored !== undefined ? { outcome: "no-record" } : recovery.withoutData(this.#record.clusters);
+    return recovery === undefined || this.#restored !== undefined ? { outcome: "unused" } : recovery.withoutData(this.#record.clusters);
   }
 
   /** An unmanaged cluster states no service, so a list of peers must stand in for it. DNS cannot. */
@@ -255,7 +273,8 @@ class Application {
     const reason = serviceMismatch(service, own, this.#options.config.initialAdvertisePeerUrls);
     if (reason !== undefined) return { outcome: "other-service", reason };
     const founder = founderOf(this.#record, this.#restored);
-    return { outcome: "no-cluster", founder: { ...founder, knowsCluster: founder.knowsCluster || this.#contactedBy !== undefined } };
+    const knowsCluster = founder.knowsCluster || this.#contactedBy !== undefined;
+    return { outcome: "no-cluster", founder: { ...founder, knowsCluster, hasWord: this.#hasWord } };
   }
 
   #onContact({ clusterId, peerUrls }: Announcement): void {
@@ -274,13 +293,17 @@ class Application {
           : replica?.bootstrap === false && "bootstrap is disabled";
     if (because !== false && this.#restored === undefined)
       throw new BootstrapError(`${dataDirectory} has no data, and no new cluster is created because ${because}`);
-    this.#rejectOpenFounder();
     for (;;) {
       const verdict = await this.#verdict();
-      if (verdict.outcome !== "wait") return verdict.outcome === "recover" ? verdict : this.#found();
-      this.#options.joinClient.report(verdict.reason);
+      if (verdict.outcome === "recover") return verdict;
+      const { bootstrap, advice } = await this.#permission(verdict, false);
+      // With neither peers nor a backup, nothing could show that this store has existed before.
+      if (bootstrap || (verdict.outcome === "unused" && verdict.advice === undefined)) break;
+      this.#options.joinClient.report(verdict.outcome === "wait" ? verdict.reason : advice);
       await pause(this.#options.deps.clock, PAUSE_MAX_MS / 4, undefined);
     }
+    this.#rejectOpenFounder();
+    return this.#found();
   }
 
   async #found(): Promise<Outcome> {

@@ -20,6 +20,7 @@ import { memberIdOf } from "../../../server/config/ids.ts";
 import { identityToJson, idFromHex } from "../../../server/directory/identity-file.ts";
 import { compareHistories, hasCommitted } from "../../../server/history-identity/compare.ts";
 import { parseStamp, settledHistoryIdentity } from "../../../server/history-identity/history-identity.ts";
+import type { ContinuousBackup } from "../../../server/member/add-ons.contract.ts";
 import type { Parts } from "../../../server/member/parts.ts";
 import type { Peers } from "../../../server/member/peers.ts";
 import {
@@ -36,6 +37,7 @@ import { type Applicant, describe, sharesUrl } from "./observation.ts";
 
 interface AdmissionsParts extends Parts<"startup" | "consensus"> {
   readonly peers: Peers;
+  readonly backup?: ContinuousBackup | undefined;
 }
 
 /** The member name in a removal that autopilot proposed. Applying a removal ignores the name. */
@@ -128,6 +130,7 @@ export class Admissions {
       peerUrls: [...config.initialAdvertisePeerUrls, ...state.confState.voters.flatMap((id) => (id === memberId ? [] : peers.urlsOf(id)))],
       fromLeader,
       hasAuthentication: fromLeader ? state.auth.enabled : undefined,
+      hasBackup: fromLeader && this.#member.backup !== undefined && this.#member.backup.owner?.rejection === undefined,
       responder: { id: hexId(memberId), peerUrls: this.#replica === undefined ? [] : config.initialAdvertisePeerUrls },
     };
     return { ...this.#decide(request, fromLeader), cluster };

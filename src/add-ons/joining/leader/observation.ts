@@ -37,7 +37,7 @@ export interface ObservedMember extends Pick<MemberRecord, "id" | "name" | "peer
   readonly isReplica: boolean;
   /** It is a learner whose vote a leader has taken. */
   readonly isDemoted: boolean;
-  /** It runs with `shrinkOnClose: false`. */
+  /** Its disk lasts, so a graceful stop must not leave the only copy on one disk. */
   readonly keepsVoters?: boolean | undefined;
   readonly intent?: Intent | undefined;
   /** It has been closing for so long that the replicas that close with it have said so. */
@@ -66,7 +66,7 @@ export interface Policy {
   readonly stableAfterMs: number;
   /** Dead members are removed without a replacement down to this many voters. 0 means never. */
   readonly minVoters: number;
-  /** `minVoters` is the default of `joinCluster`, which yields to `shrinkOnClose: false`. */
+  /** `minVoters` is the default of `joinCluster`, which yields to lasting disks. */
   readonly impliesMinVoters?: boolean | undefined;
   /** Odd. It applies to clusters with replicas. */
   readonly maxVoters: number;

@@ -5,8 +5,8 @@
  * Invariant: the voters that are up are a quorum after every step and every consent, unless all
  * replicas are closing.
  *
- * With `shrinkOnClose: false`, a consent may end the quorum until the replica returns. Instead, only
- * leaving lowers an odd number of voters: a vote moves by a promotion first, and a demotion then.
+ * With lasting disks, a consent may end the quorum until the replica returns. Instead, only leaving
+ * lowers an odd number of voters: a vote moves by a promotion first, and a demotion then.
  *
  * Invariant: a voter that leaves for good gets no consent while a member is known to return.
  *
@@ -21,7 +21,7 @@
  * A member without a connection may still be serving. A new leader, for example, may still be
  * dialling its former address. The leader therefore concludes that all replicas are closing only
  * when each such member has reported so, or has been unreachable for two rounds. That can delay a
- * full stop by three election timeouts. With `shrinkOnClose: false`, this applies only to a learner
+ * full stop by three election timeouts. With lasting disks, this applies only to a learner
  * that it could promote.
  *
  * Unreachable voters may have another leader, so this leader must not end the cluster's lease.
@@ -30,9 +30,8 @@
  * and ends the lease unless failover is on. The majority's next heartbeat renews it.
  *
  * A closing voter's successor is promoted first, but an absent voter is demoted first. A new
- * replica is ready only when the leader has no vote left for it. One replica with
- * `shrinkOnClose: false` is enough for that setting to apply, so the result does not depend on
- * which replica leads.
+ * replica is ready only when the leader has no vote left for it. One replica with a lasting disk is
+ * enough for the voters to be kept, so the result does not depend on which replica leads.
  */
 import { describe, keepsVoters, type Observation, type ObservedMember, type Policy, type Step, takesVotes } from "./observation.ts";
 

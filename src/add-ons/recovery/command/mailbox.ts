@@ -16,6 +16,8 @@ export interface RecoveryWish {
     /** The command has copied it to {@link uploadPath}. */
     | { readonly kind: "file" };
   readonly withoutBackup: boolean;
+  /** The cluster record may be that of another service. */
+  readonly takesOver?: boolean;
 }
 
 export type Request =

@@ -7,9 +7,10 @@ import { chooseTimeline, isPast, pointText } from "../../continuous-backup/resto
 import { sourceOf } from "../../continuous-backup/restore/spool.ts";
 import { SOME_CLUSTER } from "../../joining/replica-record.ts";
 import { checkBackup } from "../../offline/index.ts";
+import { emptyAdvice } from "../owner/founding-gate.ts";
 import { type Generation, isSameCluster, mergeGenerations, nextGeneration, rankIn } from "../protocol/generation.ts";
 import { currentGeneration, newestSurvivor, type Survey, type Survivor, whyAlive } from "../protocol/recovery-step.ts";
-import { type RecordAccess, type RecoveryContext, readRecord } from "../replica/context.ts";
+import { type RecordAccess, type RecoveryContext, readRecord, whyNotEntitled } from "../replica/context.ts";
 import { digestOf } from "../replica/local-replica.ts";
 import type { RecordView } from "../replica/record-store.ts";
 import { takeSurvey } from "../replica/survey.ts";
@@ -59,8 +60,10 @@ async function usableRecord(
   const isOptional = wish.withoutBackup && !context.policy.failover;
   try {
     const first = await readRecord(context, access);
-    if (first.foreign !== undefined && !isOptional) throw new RecoveryRejectedError(first.foreign);
-    if (first.foreign !== undefined || !(await access.store.isSupported())) return undefined;
+    const foreign = wish.takesOver === true ? undefined : whyNotEntitled(context, first.record);
+    if (foreign !== undefined) throw new RecoveryRejectedError(foreign);
+    // A bucket that rejects the claim must fail the preview.
+    await access.store.isSupported();
     const { hasLeader, generation } = context.local.status();
     const { record } = first;
     if (record === undefined) return first;
@@ -107,7 +110,10 @@ async function sourceFor(context: RecoveryContext, { from }: RecoveryWish, { cur
   const survivor = current && newestSurvivor(current, survey, backup?.point);
   if (survivor !== undefined) return { kind: "survivor", survivor };
   if (backup?.point !== undefined) return { kind: "backup", download: newestIn(backup) };
-  throw new RecoveryRejectedError("no responding replica has data, and there is no continuous backup to use; use --snapshot with a file");
+  const empty = context.backup && context.record && `. ${emptyAdvice(context.backup, context.record)}`;
+  throw new RecoveryRejectedError(
+    `no responding replica has data, and there is no continuous backup to use; use --snapshot with a file${empty ?? ""}`,
+  );
 }
 
 function rejectIfAmbiguous({ candidates }: BackupView): void {

@@ -1,6 +1,7 @@
 /** Describes a plan to the operator who must confirm it. */
 import type { Point } from "../../continuous-backup/format/names.ts";
 import { pointText } from "../../continuous-backup/restore/plan.ts";
+import { serviceText } from "../protocol/record.ts";
 import { survivorsOf } from "../protocol/recovery-step.ts";
 import type { ReplicaStatus } from "../protocol/status.ts";
 import type { RecoveryContext } from "../replica/context.ts";
@@ -30,7 +31,7 @@ export function previewOf(context: RecoveryContext, plan: Plan, wish: RecoveryWi
     ...survey.replicas.map(describe).sort(),
     ...survey.silent.map((url) => `${url}: no response`),
     `backup: ${backup === undefined ? "not used" : timelinesEnd(plan)}`,
-    ...(view?.record === undefined ? [] : [`last heartbeat: ${pointText(view.record)}`]),
+    ...(view?.record === undefined ? [] : [`last heartbeat: ${pointText(view.record)}, of ${serviceText(view.record)}`]),
   ];
   const isFenced = context.policy.failover && view?.record?.failover === true;
   const needsRoot = context.config.hasOpenPeerPort === true && context.local.member?.state.auth.enabled === true;

@@ -1,8 +1,8 @@
 /**
  * Renews a member's lease: from a peer that has a later heartbeat, or else by writing the record.
  *
- * Invariant: only a member whose quorum was just confirmed writes a heartbeat, and none that knows
- * the backup to be another store's.
+ * Invariant: only a member whose quorum was just confirmed writes a heartbeat, and only into a record
+ * that names its cluster.
  *
  * Invariant: a stop never replaces the record of a later term, and only a full stop ends the lease.
  *
@@ -23,14 +23,12 @@
 import type { RecoveryState } from "../../../api/diagnostics.contract.ts";
 import { settlesWithin } from "../../../base/async/waiting.ts";
 import { hexId, type MemberId } from "../../../base/ids.ts";
+import { placeOf } from "../../../config/backup-settings.ts";
 import type { ServingMember } from "../../../server/wiring/add-ons.ts";
-import { listTimelines } from "../../continuous-backup/format/listing.ts";
-import { historyIdentityOfTimeline, originPath } from "../../continuous-backup/format/names.ts";
-import { intactHeader } from "../../continuous-backup/format/object.ts";
-import { type Generation, isSameCluster, rankIn } from "../protocol/generation.ts";
+import { type Generation, isSameCluster } from "../protocol/generation.ts";
 import { heartbeatStep } from "../protocol/heartbeat-step.ts";
 import { assertSafeHeartbeat } from "../protocol/invariants.ts";
-import { adoptionValue } from "../protocol/record.ts";
+import { type ClusterRecord, hasFailover } from "../protocol/record.ts";
 import { type RecordAccess, type RecoveryContext, readRecord, reasonOf } from "../replica/context.ts";
 import type { RecordView } from "../replica/record-store.ts";
 import { Lease, Stopwatch } from "./lease.ts";
@@ -55,7 +53,7 @@ const WRITE_AFTER = 1.75;
 const REMOVE_AFTER_MS = 2500;
 /** How long a heartbeat waits for the log to be applied. After that it leaves the list as it is. */
 const CATCH_UP_MS = 500;
-const UNSUPPORTED = "the bucket does not support conditional writes; set --backup-record-url to one that does";
+const UNSUPPORTED = "the bucket does not support conditional writes, or rejects overwrites; set --backup-record-url to one that does";
 export const CONFLICT = "another process has just written the cluster record";
 
 export class Heartbeat {
@@ -69,7 +67,7 @@ export class Heartbeat {
   readonly #member: ServingMember;
   readonly #proof: SharingProof;
   readonly #contents: RecordContents;
-  /** No record exists, and none can be written. */
+  /** The bucket cannot swap the record, and no member relies on its lease. */
   isUnsupported = false;
   /** The urgent facts of this member's last heartbeat. */
   #written: string | undefined;
@@ -114,10 +112,8 @@ export class Heartbeat {
     return failsOver === true && contentId !== undefined && contentId === this.lease.beat?.id;
   }
 
-  /** The record's place without the endpoint, which may differ between replicas. */
   get recordId(): string {
-    const { address } = this.#access;
-    return address.kind === "file" ? address.directory : `s3://${address.bucket}/${address.prefix}`;
+    return placeOf(this.#access.address);
   }
 
   get isDue(): boolean {
@@ -176,9 +172,9 @@ export class Heartbeat {
     if (record === undefined || !isSameCluster(record.generation.cluster, this.#generation.cluster)) return;
     const term = leaderlessTerm ?? this.#member.consensus.driver.term;
     if (record.term > term || !(await this.#access.store.isSupported())) return;
-    const isReliedOn = record.failover || record.inSync !== undefined || this.failsOver || leaderlessTerm !== undefined;
+    const isReliedOn = hasFailover(record) || this.failsOver || leaderlessTerm !== undefined;
     const stop = { term, leaseMs: isReliedOn ? record.leaseMs : 0, stop: isSaved ? "saved" : "unsaved", isReleased: undefined } as const;
-    this.#ownView = await this.#access.store.swap(view, { ...record, ...this.#contents.position(record), ...stop });
+    this.#ownView = await this.#access.store.swap(view, { ...record, ...this.#context.owner, ...this.#contents.position(record), ...stop });
   }
 
   /** For the last replica, once no member serves. It needs its own `saved` stop in the record. */
@@ -236,10 +232,10 @@ export class Heartbeat {
   }
 
   /** A removal is urgent, and a slow bucket has no time for two requests. */
-  async #read(): ReturnType<typeof readRecord> {
+  async #read(): Promise<RecordView> {
     const view = this.#ownView;
     const isHurried = this.lease.recordedIndex < (this.#member.state.inSync?.index ?? 0) || this.isOverdue;
-    if (isHurried && view?.record?.leaseMs === this.#access.leaseMs) return { ...view, foreign: undefined };
+    if (isHurried && view?.record?.leaseMs === this.#access.leaseMs) return view;
     return this.failsOver ? this.#proof.read(this.#access) : readRecord(this.#context, this.#access);
   }
 
@@ -257,24 +253,19 @@ export class Heartbeat {
   }
 
   /** Returns the new version, the problem, or undefined for a superseded member. */
-  async #replace(view: Awaited<ReturnType<typeof readRecord>>, signal: AbortSignal): Promise<RecordView | string | undefined> {
+  async #replace(view: RecordView, signal: AbortSignal): Promise<RecordView | string | undefined> {
     const { local, owner } = this.#context;
     const { store, leaseMs } = this.#access;
-    const { record } = view;
-    const own = this.#generation;
-    const step = heartbeatStep({ ...view, own, leaseMs, mayFollow: await this.#mayFollow(view) });
-    if (step.outcome !== "write") return step.outcome === "wait" ? step.reason : undefined;
-    const backupOwner = this.#member.backup?.owner;
-    // Of two stores that start together, only the backup's owner may begin to hold the record.
-    if (record === undefined || rankIn(own, record.generation.cluster) < 0) await backupOwner?.pending;
-    if (backupOwner?.rejection !== undefined) return backupOwner.rejection;
+    const step = heartbeatStep({ ...view, own: this.#generation, leaseMs });
+    if (step.outcome !== "write")
+      return step.outcome === "superseded" ? undefined : ((await this.#member.backup?.owner?.check()) ?? CONFLICT);
+    const previous = view.record as ClusterRecord;
     if (!(await store.isSupported())) {
-      this.isUnsupported = record === undefined;
+      this.isUnsupported = !hasFailover(previous);
       return UNSUPPORTED;
     }
     const isCaughtUp = await this.#confirmQuorum(signal);
     if (local.successor !== undefined) return undefined;
-    const previous = record !== undefined && isSameCluster(record.generation.cluster, own.cluster) ? record : undefined;
     const { listIndex, ...beat } = {
       leaseMs: step.leaseMs,
       ...this.#contents.failoverFields(this.#proof.isOutdated ? undefined : previous, isCaughtUp),
@@ -283,8 +274,10 @@ export class Heartbeat {
     const next = { ...owner, ...beat, ...this.#contents.members(), ...this.#contents.position(previous), generation: step.generation };
     assertSafeHeartbeat(view, next);
     // A falling index would look like another record. A claim has the replaced cluster's index.
-    const index = Math.max(next.index, previous?.stop === undefined ? (previous?.index ?? 0) : 0, this.#proof.heardIndex);
-    const written = await store.swap(view, { ...next, index });
+    const index = Math.max(next.index, previous.stop === undefined ? previous.index : 0, this.#proof.heardIndex);
+    // Without failover, a heartbeat only protects against an operator's mistake. That is not worth a version every 5 s.
+    const isSpared = !this.failsOver && store.keepsVersions === true && lastingText(previous) === lastingText(next);
+    const written = isSpared ? view : await store.swap(view, { ...next, index, former: previous.former });
     if (written === undefined) return CONFLICT;
     this.lease.extend({ ...beat, listIndex, ageMs: 0 }, since);
     this.#written = facts;
@@ -300,21 +293,10 @@ export class Heartbeat {
     await consensus.barrier.confirm(signal);
     return (await settlesWithin(deps.clock, CATCH_UP_MS, catchingUp)) && (await catchingUp)[0].status === "fulfilled";
   }
+}
 
-  /** See `HeartbeatFacts.mayFollow`. It lists the bucket only if the result matters. */
-  async #mayFollow({ record, staleMs, foreign }: Awaited<ReturnType<typeof readRecord>>): Promise<boolean> {
-    const own = this.#generation;
-    if (record === undefined || foreign !== undefined || staleMs < record.leaseMs || rankIn(own, record.generation.cluster) >= 0)
-      return false;
-    const { timeline } = record;
-    if (timeline === undefined || this.#access.adopt === adoptionValue(record)) return true;
-    const { withArchive } = await import("../steps/backup-source.ts");
-    return withArchive(this.#context, async ({ bucket, signal }) => {
-      const isEarlier = (name: string): boolean => name < timeline && own.cluster.endsWith(`-${historyIdentityOfTimeline(name)}`);
-      const earlier = (await listTimelines(bucket, signal)).findLast(isEarlier);
-      if (earlier === undefined) return true;
-      // `backup promote` may have chosen it over the recorded one.
-      return (await intactHeader(bucket, originPath(earlier), signal))?.origin?.replaces[timeline] !== undefined;
-    });
-  }
+/** All that an heir or a recovery relies on, apart from the position. */
+function lastingText(record: ClusterRecord): string {
+  const { generation, service, secrets, ephemeral, size, peerUrls, stop, offer } = record;
+  return JSON.stringify([generation, service, secrets, ephemeral, size, peerUrls.toSorted(), hasFailover(record), stop, offer]);
 }

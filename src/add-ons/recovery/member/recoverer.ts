@@ -3,18 +3,23 @@
  * watches the record. The code of an attempt is loaded on first use.
  */
 
+import { dirname } from "node:path";
 import { backoffMs } from "../../../base/async/backoff.ts";
 import { settlesWithin } from "../../../base/async/waiting.ts";
+import type { BackupConfig } from "../../../config/backup-settings.ts";
 import { discardRecoverySnapshot } from "../../../server/directory/transitions.ts";
+import { openBucket } from "../../continuous-backup/bucket/open-bucket.ts";
+import { TimedBucket } from "../../continuous-backup/bucket/timed-bucket.ts";
+import { listTimelines } from "../../continuous-backup/format/listing.ts";
 import type { Responses } from "../../joining/protocol.ts";
 import type { Verdict } from "../../joining/recovery.contract.ts";
 import { SOME_CLUSTER } from "../../joining/replica-record.ts";
 import type { CommandHandler } from "../command/handler.ts";
 import { Mailbox } from "../command/mailbox.ts";
+import { initAdvice } from "../owner/commands.ts";
 import { rankIn } from "../protocol/generation.ts";
-import { whyForeign } from "../protocol/record.ts";
 import { currentGeneration, quorumLossAdvice, type Survey, whyNotRecover } from "../protocol/recovery-step.ts";
-import { type RecordAccess, type RecoveryContext, readRecord, reasonOf } from "../replica/context.ts";
+import { type RecordAccess, type RecoveryContext, readRecord, reasonOf, whyNotEntitled } from "../replica/context.ts";
 import { digestOf } from "../replica/local-replica.ts";
 import { notesOf } from "../replica/notes.ts";
 import { surveyOf } from "../replica/survey.ts";
@@ -58,7 +63,7 @@ export class Recoverer {
       });
     }
     if (survey.replicas.some(({ hasLeader }) => hasLeader)) return { outcome: "wait" };
-    return context.record === undefined ? { outcome: "no-record" } : this.#byRecord(context.record, survey, seenClusters);
+    return context.record === undefined ? { outcome: "unused" } : this.#byRecord(context.record, survey, seenClusters);
   }
 
   get #hasClaim(): boolean {
@@ -84,19 +89,20 @@ export class Recoverer {
 
   async #byRecord(access: RecordAccess, survey: Survey, seenClusters: readonly string[]): Promise<Verdict> {
     const context = this.#context;
-    const { owner, policy, local, deps } = context;
+    const { policy, local, deps } = context;
     await this.#read(access);
     const { view, problem, url } = access.store;
     const last = this.#last?.version === view?.version && deps.clock.monotonicMs() < (this.#last?.untilMs ?? 0) ? this.#last : undefined;
     local.canRestore = false;
     if (view === undefined || problem !== undefined) return { outcome: "wait", reason: problem ?? `checking the backup at ${url}` };
     const { record, staleMs } = view;
-    if (record === undefined) return { outcome: "no-record" };
+    if (view.opening !== undefined || (record === undefined && local.member !== undefined)) return { outcome: "open" };
+    if (record === undefined) return last?.verdict ?? this.#attempt(() => this.#withoutRecord(access));
     await local.observer.onRead(view, policy.volumeTimeoutMs);
     const current = currentGeneration(record.generation, survey);
     const unknown = seenClusters.find((id) => id !== SOME_CLUSTER && rankIn(current, digestOf(id)) < 0);
     const reason =
-      whyForeign(record, owner, access.adopt) ??
+      whyNotEntitled(context, record) ??
       (unknown && `this replica knows cluster ${unknown}, which the cluster record does not name; ${quorumLossAdvice(policy)}`) ??
       whyNotRecover(record, staleMs, survey, policy);
     if (reason !== undefined) return { outcome: "wait", reason };
@@ -104,6 +110,18 @@ export class Recoverer {
     const attempt = async (): Promise<Verdict> =>
       (await import("../steps/automatic.ts")).recoverAutomatically(context, access, this.#onProgress);
     return last?.verdict ?? this.#attempt(attempt);
+  }
+
+  async #withoutRecord(access: RecordAccess): Promise<Verdict> {
+    const { policy, deps, signal } = this.#context;
+    const backup = this.#context.backup as BackupConfig;
+    const advice = initAdvice(backup, access);
+    const { address } = backup;
+    if (address.kind === "file" && !(await deps.disk.exists(dirname(address.directory)))) return { outcome: "wait", reason: advice };
+    const bucket = new TimedBucket(await openBucket(address, "member"), address.url, deps.clock);
+    const timelines = await listTimelines(bucket, signal).finally(() => bucket.close());
+    if (timelines.length === 0) return { outcome: "unused", advice };
+    return { outcome: "wait", reason: `${address.url} has the backup of a store, but no cluster record; ${quorumLossAdvice(policy)}` };
   }
 
   async #read(access: RecordAccess): Promise<void> {
@@ -133,7 +151,7 @@ export class Recoverer {
     this.#context.local.isRestoring = false;
     await this.#removeUnusedSnapshot();
     signal.throwIfAborted();
-    const holdsMs = verdict.outcome === "no-record" ? RETRY_MS_MAX : backoffMs(this.#failures, RETRY_MS, RETRY_MS_MAX);
+    const holdsMs = verdict.outcome === "unused" ? RETRY_MS_MAX : backoffMs(this.#failures, RETRY_MS, RETRY_MS_MAX);
     this.#last = { verdict, version: record?.store.view?.version, untilMs: deps.clock.monotonicMs() + holdsMs };
     return verdict;
   }

@@ -87,8 +87,8 @@ export class RecoveringMember implements MemberRecovery {
     const { whyClosed, heartbeat } = this.#fence;
     // It gets its lease when it has caught up.
     if (this.#view.hasLeader && !this.#member.publisher.published) return undefined;
-    const foreign = this.isSuperseded ? undefined : this.#member.backup?.owner?.rejection;
-    if (this.#view.hasLeader && foreign !== undefined) return foreign.replace("holdfast: ", "");
+    const foreign = this.isSuperseded ? undefined : this.#member.backup?.owner?.advice;
+    if (this.#view.hasLeader && foreign !== undefined) return foreign;
     const parts = this.#view.hasLeader ? [whyClosed, whyClosed && heartbeat?.problem] : [this.isSuperseded && whyClosed, this.progress];
     return parts.filter(Boolean).join("; ").replace("holdfast: ", "") || undefined;
   }
@@ -141,6 +141,7 @@ export class RecoveringMember implements MemberRecovery {
     const { state, consensus, backup } = this.#member;
     this.#lastBeat.abort();
     heartbeat.permit.wake();
+    if (state.confState.voters.some((id) => id !== this.#member.memberId)) await this.#release();
     await this.#stoppedPeers.announce();
     const isSaved = state.appliedIndex >= consensus.driver.commit && backup?.isBehind === false;
     if (!heartbeat.failsOver || !this.#stoppedPeers.areAll || !isSaved || this.#ledTerm !== consensus.driver.term) return;
@@ -160,7 +161,7 @@ export class RecoveringMember implements MemberRecovery {
     const { file, policy } = this.#context;
     if (isSaved !== undefined)
       await this.#awaitNote(this.#writeStop({ isSaved }), isSaved && policy.failover ? RELEASING_STOP_MS : STOP_MS);
-    else if (policy.failover) await this.#awaitNote(writeNotes(file, { closedEarly: true }));
+    else await this.#awaitNote(Promise.all([this.#release(), policy.failover && writeNotes(file, { closedEarly: true })]));
     if (isSaved === true && policy.failover) await this.#stoppedPeers.waitForConnected();
   }
 
@@ -175,10 +176,15 @@ export class RecoveringMember implements MemberRecovery {
     // A later heartbeat would overwrite the stop.
     this.#lastBeat.abort();
     await this.#beating;
-    await this.#fence.heartbeat?.writeStop(stop);
+    if (!stop.isSaved || (await this.#release())) await this.#fence.heartbeat?.writeStop(stop);
   }
 
-  async #awaitNote(writing: Promise<void>, withinMs = STOP_MS): Promise<void> {
+  /** The clean stop of an ephemeral cluster lets others restore, so it must not resume unchecked. */
+  async #release(): Promise<boolean> {
+    return !this.#context.policy.ephemeral || (await this.#member.backup?.owner?.release()) !== false;
+  }
+
+  async #awaitNote(writing: Promise<unknown>, withinMs = STOP_MS): Promise<void> {
     const { clock, logger } = this.#context.deps;
     const noting = writing.catch((error: unknown) => logger.warn({ error: reasonOf(error) }, "failed to record the graceful shutdown"));
     await settlesWithin(clock, withinMs, noting);
@@ -203,7 +209,8 @@ export class RecoveringMember implements MemberRecovery {
     if (stall !== undefined && !this.#isStalled) this.#warn("HOLDFAST_WRITES_STALLED", "writes have stopped", stall);
     this.#isStalled = stall !== undefined;
     this.#member.observer.onWritesStalled?.(this.#isStalled);
-    const isTroubled = problem !== undefined && this.#view.hasLeader && !(isUnsupported === true && failover === "off");
+    const isTroubled =
+      problem !== undefined && this.#view.hasLeader && !(isUnsupported === true && failover === "off" && !this.#context.policy.ephemeral);
     this.#troubledTicks = isTroubled ? this.#troubledTicks + 1 : 0;
     if (this.#troubledTicks !== WARN_AFTER) return;
     const what = failover === "inactive" ? "failover is not active" : "the cluster has no heartbeat in its bucket";

@@ -23,6 +23,11 @@ export function isSameCluster(a: string, b: string): boolean {
   return a.startsWith(b) || b.startsWith(a);
 }
 
+/** The part of a cluster's name that its timelines have, once it is known. */
+export function historyIn(cluster: string): string | undefined {
+  return cluster.split("-")[1];
+}
+
 export function replaces(generation: Generation, cluster: string): boolean {
   return generation.replaces.some((one) => isSameCluster(one, cluster));
 }

@@ -16,9 +16,9 @@ it("no record in the bucket makes a heartbeat breach its assertions", () => {
   const generation = fc.record({ number: fc.integer(), cluster, replaces: fc.array(cluster, { maxLength: 2 }) });
   const stored = fc.record({ generation, leaseMs: fc.double({ noNaN: true, noDefaultInfinity: true }) });
   let writes = 0;
-  const property = fc.property(generation, stored, fc.nat(), fc.boolean(), (own, fields, staleMs, mayFollow) => {
+  const property = fc.property(generation, stored, fc.nat(), (own, fields, staleMs) => {
     const read = { record: { ...record, ...fields }, staleMs };
-    const step = heartbeatStep({ ...read, own, leaseMs: 100, foreign: undefined, mayFollow });
+    const step = heartbeatStep({ ...read, own, leaseMs: 100 });
     if (step.outcome !== "write") return;
     invariants.assertSafeHeartbeat(read, step);
     writes += 1;

@@ -1,19 +1,23 @@
-/** The cluster record: the one object in the bucket that says which generation is current. */
+/** The cluster record: the one object in the bucket that says which store is current. */
 import { createHmac } from "node:crypto";
 import type { LogIndex, Revision, Term } from "../../../base/ids.ts";
 import { ArchiveError } from "../../continuous-backup/errors.ts";
 import { type Service, serviceMismatch } from "../../joining/service.ts";
-import { type Generation, isGeneration } from "./generation.ts";
+import { type Generation, isGeneration, isSameCluster, mergeGenerations, replaces } from "./generation.ts";
 
 export interface Owner {
   /** Undefined for a member that is not a replica. */
   readonly service: Service | undefined;
-  /** Digests of the cluster secrets. */
+  /** Digests of the cluster secrets, or else of the peers' CA. */
   readonly secrets: readonly string[];
+  /** The disks do not outlive their replicas. Absent in a record that 0.10.0 has written. */
+  readonly ephemeral?: boolean | undefined;
 }
 
 export interface ClusterRecord extends Owner {
   readonly generation: Generation;
+  /** Other stores that have lost the record. Unlike a replaced generation, one can be promoted again. */
+  readonly former?: readonly string[] | undefined;
   /** The replicas that run. */
   readonly size: number;
   /** Of all members. */
@@ -37,37 +41,51 @@ export interface ClusterRecord extends Owner {
   readonly isReleased?: boolean | undefined;
   /** A leader has closed, with or without all its changes in the backup. */
   readonly stop?: "saved" | "unsaved" | undefined;
+  /** An operator has said that the cluster is gone. "any": its successor may be another service. */
+  readonly offer?: "heir" | "any" | undefined;
   /** The writer's wall clock. Leases do not depend on it. */
   readonly timeMs: number;
 }
 
+/** The record that `holdfastutl init` writes. It names no store, and the next one may take it. */
+export interface Opening {
+  readonly isOpen: true;
+  readonly former: readonly string[];
+}
+
+/** Both are undefined if the record is missing or damaged. */
+export interface RecordContent {
+  readonly record: ClusterRecord | undefined;
+  readonly opening?: Opening | undefined;
+}
+
 const FORMAT = 1;
+const FORMER_MAX = 256;
 
 /** `nonce` makes each version unique, because an ETag depends only on the bytes. */
-export function recordText(record: ClusterRecord, nonce: string): string {
+export function recordText(record: ClusterRecord | Opening, nonce: string): string {
   return `${JSON.stringify({ ...record, format: FORMAT, nonce })}\n`;
 }
 
-/**
- * Undefined for a damaged record, which counts as missing. @throws ArchiveError for a later format
- */
-export function parseRecord(text: string): ClusterRecord | undefined {
-  let record: ClusterRecord & { readonly format: number };
+/** @throws ArchiveError for a later format */
+export function parseRecord(text: string): RecordContent {
+  let record: ClusterRecord & Partial<Opening> & { readonly format: number };
   try {
     const fields = { ...JSON.parse(text) };
     // A stored record may have its fields inside `nested`.
     record = { ...(fields.nested ?? fields) };
   } catch {
-    return undefined;
+    return { record: undefined };
   }
-  const { format, generation, size, term, index, revision, leaseMs, timeMs, peerUrls, secrets, service } = record;
+  const { format, generation, size, term, index, revision, leaseMs, timeMs, peerUrls, secrets, service, former = [] } = record;
   if (format > FORMAT) throw new ArchiveError(`the cluster record has format ${format}, which needs a newer holdfast`);
   const isTexts = (list: unknown): boolean => Array.isArray(list) && list.every((one) => typeof one === "string");
+  if (record.isOpen === true && isTexts(former)) return { record: undefined, opening: { isOpen: true, former } };
   const isValid =
     isGeneration(generation) &&
     [size, term, index, revision, leaseMs, timeMs].every(Number.isFinite) &&
-    [peerUrls, secrets, service?.names, service?.peers, record.inSync ?? []].every(isTexts);
-  return isValid ? record : undefined;
+    [peerUrls, secrets, former, record.inSync ?? [], ...(service === undefined ? [] : [service?.names, service?.peers])].every(isTexts);
+  return { record: isValid ? record : undefined };
 }
 
 /** How long members may still rely on this version. */
@@ -79,27 +97,58 @@ export function secretDigest(secret: string): string {
   return createHmac("sha256", secret).update("holdfast cluster record").digest("hex").slice(0, 32);
 }
 
-/** `--backup-adopt` names one cluster, so that a forgotten setting adopts no other. */
-export function adoptionValue({ generation }: ClusterRecord): string {
-  return `cluster-${generation.cluster.slice(0, 8)}`;
+/** Its members stop serving when the lease ends, or when an in-sync replica withdraws its promise. */
+export function hasFailover({ failover, inSync }: ClusterRecord): boolean {
+  return failover || inSync !== undefined;
 }
 
-export function adoptionOption(record: ClusterRecord): string {
-  const value = adoptionValue(record);
-  return `backupAdopt: "${value}" (--backup-adopt=${value})`;
+/** A clean stop or an operator has given the record up. `ephemeral` is this replica's setting. */
+export function isOnOffer(record: ClusterRecord, ephemeral: boolean): boolean {
+  return record.offer !== undefined || (record.stop === "saved" && (record.ephemeral ?? ephemeral));
 }
 
-/** Undefined if the record is of the same service, has one of its secrets, or is adopted. */
-export function whyForeign(record: ClusterRecord, { service, secrets }: Owner, adopt: string | undefined): string | undefined {
-  if (adopt === adoptionValue(record) || secrets.some((one) => record.secrets.includes(one)) || isSameService(service, record))
-    return undefined;
-  const owner = [...(record.service?.names ?? []), ...(record.service?.peers ?? [])].join() || "a single machine";
-  const advice = `give this service its own backup URL, or take that backup over with ${adoptionOption(record)}`;
-  return `the backup belongs to another service (${owner}); ${advice}`;
+/** The stores that have lost the record. */
+export function formerIn({ record, opening }: RecordContent): readonly string[] {
+  return opening?.former ?? [...(record?.former ?? []), ...(record?.generation.replaces ?? [])];
+}
+
+/** The fields with which a record passes to `cluster`, for which recoveries have `replaced` others. */
+export function succession(
+  content: RecordContent,
+  cluster: string,
+  replaced: readonly string[],
+): Pick<ClusterRecord, "generation" | "former"> {
+  const previous = content.record?.generation;
+  const own = { number: Math.max(replaced.length, previous?.number ?? 0) + 1, cluster, replaces: replaced };
+  const generation = previous !== undefined && replaces(own, previous.cluster) ? mergeGenerations(own, previous) : own;
+  const losers = [...formerIn(content), ...(previous === undefined ? [] : [previous.cluster])];
+  return { generation, former: losers.filter((one) => !isSameCluster(one, cluster) && !replaces(generation, one)).slice(-FORMER_MAX) };
+}
+
+export function serviceText({ service }: ClusterRecord): string {
+  if (service === undefined) return "members with --initial-cluster";
+  return [...service.names, ...service.peers].join() || "a single machine";
+}
+
+/**
+ * Why a replica that lacks the recorded store is not its heir. An heir has the service's name and one
+ * of its secrets. Only a service that runs without any is recognized by its name alone.
+ */
+export function whyForeign(record: ClusterRecord, { service, secrets }: Owner): string | undefined {
+  if (record.offer === "any") return undefined;
+  const owner = serviceText(record);
+  if (!isSameService(service, record)) return `the backup belongs to another service (${owner})`;
+  if (secrets.some((one) => record.secrets.includes(one))) return undefined;
+  if (record.secrets.length > 0 || secrets.length > 0) return `the backup belongs to another service (${owner}, with another secret)`;
+  return isUnnamed(service as Service) ? `the backup belongs to ${owner} without a secret, which may be another service` : undefined;
+}
+
+function isUnnamed({ names, peers }: Service): boolean {
+  return names.length + peers.length === 0;
 }
 
 function isSameService(own: Service | undefined, { service, peerUrls }: ClusterRecord): boolean {
   if (own === undefined || service === undefined) return false;
-  const areUnnamed = [own, service].every(({ names, peers }) => names.length + peers.length === 0);
+  const areUnnamed = [own, service].every(isUnnamed);
   return areUnnamed ? own.token === service.token && own.namespace === service.namespace : !serviceMismatch(own, service, peerUrls);
 }

@@ -8,6 +8,8 @@
  * - Without failover, only an operator recovers while data of the current generation survives.
  * - If members rely on promises, a failover needs an in-sync replica that has withdrawn its own.
  *   Other survivors recover only if the replicas without data could restore by themselves.
+ * - Replicas without that data restore only on proof: the cluster had failover, or it has offered
+ *   the record (`isOnOffer`). A silent cluster may be serving without its bucket.
  * - The source is the newest state, by generation and then by log position.
  *
  * A listed survivor withdraws when the record has been stale for its lease since it lost its
@@ -29,7 +31,7 @@
 import type { LogIndex, Revision, Term } from "../../../base/ids.ts";
 import { type Generation, isSameCluster, latestOf, rankIn } from "./generation.ts";
 import { reliesOnPromises } from "./in-sync-step.ts";
-import { type ClusterRecord, leaseLeftMs } from "./record.ts";
+import { type ClusterRecord, hasFailover, isOnOffer, leaseLeftMs } from "./record.ts";
 import type { ReplicaData, ReplicaStatus } from "./status.ts";
 
 /** One round of responses. */
@@ -44,7 +46,9 @@ export interface Survey {
 
 export interface RecoveryPolicy {
   readonly failover: boolean;
+  /** False: it takes no part in a restore. */
   readonly bootstrap: boolean;
+  readonly ephemeral: boolean;
   /** The replicas of a first deployment. */
   readonly expect: number;
   readonly volumeTimeoutMs: number;
@@ -101,6 +105,8 @@ export function whyNotRecover(record: ClusterRecord, staleMs: number, survey: Su
   if (stranger !== undefined) return `${stranger.name} has data of a cluster that the cluster record does not know; see ${policy.command}`;
   const survivors = all.filter(({ generation }) => isSameCluster(generation.cluster, current.cluster));
   if (areQuorum(survivors)) return "a quorum of the voters responds, and has not elected a leader yet";
+  if (survivors.length === 0 && !isOnOffer(record, policy.ephemeral) && !(policy.failover && hasFailover(record)))
+    return `generation ${current.number} has not given its backup up, and may have later writes; ${quorumLossAdvice(policy)}`;
   const obstacle = whyNoFailover(record, survey, survivors, policy);
   // An unlisted survivor must neither block a restore nor count towards one.
   const restores = obstacle === NONE_LISTED && whyNotRestore(record, staleMs, survey, policy, countEmpty(survey)) === undefined;
@@ -113,7 +119,7 @@ export function whyNotRecover(record: ClusterRecord, staleMs: number, survey: Su
   const isLeased = all.length === 0 ? leaseLeftMs(record, staleMs) > 0 : staleMs < record.leaseMs;
   if (isLeased || (failsOver && reliesOnPromises(record) && !hasWithdrawn))
     return `generation ${current.number} may still run; a recovery begins when its heartbeat has stopped`;
-  if (staleMs < policy.volumeTimeoutMs) {
+  if (staleMs < policy.volumeTimeoutMs && record.offer === undefined) {
     const [waits, advice] = [`a recovery waits ${Math.round(policy.volumeTimeoutMs / 1000)} s for`, quorumLossAdvice(policy)];
     if (mayLackLastWrites(record, all))
       return `the replica that closed last may have the only copy of some writes, so ${waits} its volume; ${advice}`;
@@ -129,8 +135,7 @@ export function listedSurvivors({ inSync = [] }: ClusterRecord, { replicas }: Su
 }
 
 function whyNoFailover(record: ClusterRecord, survey: Survey, [newest]: readonly Survivor[], policy: RecoveryPolicy): string | undefined {
-  const isRecorded = record.failover || record.inSync !== undefined;
-  if (!policy.failover || !isRecorded || newest?.data.hasEarlierRelease === true) return "failover is not active";
+  if (!policy.failover || !hasFailover(record) || newest?.data.hasEarlierRelease === true) return "failover is not active";
   const mayServe = reliesOnPromises(record) && listedSurvivors(record, survey).length === 0;
   return mayServe ? NONE_LISTED : undefined;
 }

@@ -53,6 +53,8 @@ export interface Claim {
   readonly aside: number | undefined;
   /** A stored claim may have none. */
   readonly report?: LastRecovery | undefined;
+  /** An operator has recovered without the bucket, so the new store may serve without it. */
+  readonly isUnrecorded?: boolean | undefined;
   readonly nextStep: "save" | "set-aside" | "write";
 }
 

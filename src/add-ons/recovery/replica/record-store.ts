@@ -3,13 +3,12 @@ import { Deadline, unlessAborted } from "../../../base/async/waiting.ts";
 import type { ServerDependencies } from "../../../server/config/config.ts";
 import type { ConditionalBucket, SwapResult } from "../../continuous-backup/bucket/bucket.ts";
 import { probeSwaps } from "../../continuous-backup/bucket/probe.ts";
-import { BucketError, messageOf } from "../../continuous-backup/errors.ts";
-import { type ClusterRecord, parseRecord, recordText } from "../protocol/record.ts";
+import { BucketError, httpStatusOf, messageOf } from "../../continuous-backup/errors.ts";
+import { type ClusterRecord, hasFailover, type Opening, parseRecord, type RecordContent, recordText } from "../protocol/record.ts";
 import type { Notes } from "./notes.ts";
+import { putText, readNumbered, writeNumbered } from "./numbered-record.ts";
 
-export interface RecordView {
-  /** Undefined if it is missing or damaged. */
-  readonly record: ClusterRecord | undefined;
+export interface RecordView extends RecordContent {
   readonly version: string | undefined;
   /** Invariant: at least this much time has passed since this version was written. */
   readonly staleMs: number;
@@ -19,8 +18,9 @@ export const RECORD_TIMEOUT_MS = 5000;
 /** A lease must outlast its own write, and the read and the write of the next heartbeat. */
 const REQUESTS_PER_LEASE = 3;
 const TIMEOUT_MS_MAX = 30_000;
-export const RECORD_PATH = "cluster-record";
+const RECORD_PATH = "cluster-record";
 const PROBE_PATH = "cluster-record-probe";
+const FORBIDDEN = 403;
 /** The bucket may have been down for the rest of a longer time between two reads. */
 const GAP_MS_MAX = 3000;
 
@@ -36,6 +36,8 @@ export class RecordStore {
   readonly #deps: Dependencies;
   readonly #signal: AbortSignal;
   #seenMs = 0;
+  /** Of the newest numbered record, or 0 if the last read found none. */
+  #number = 0;
   #probing: Promise<boolean> | undefined;
   readonly #timeoutMs: number;
   #waited: Notes["waited"];
@@ -60,18 +62,34 @@ export class RecordStore {
   /** @throws BucketError */
   async read(): Promise<RecordView> {
     const sentMs = this.#deps.clock.monotonicMs();
-    const [record, version] = await this.#request("read", async (signal) => {
-      const stored = await this.#bucket.read(RECORD_PATH, signal);
-      return [stored && parseRecord(stored.text), stored?.version] as const;
+    // Failover needs swaps, so its heartbeats can spare the second request.
+    const isSwapped = this.#number === 0 && this.view?.record !== undefined && hasFailover(this.view.record);
+    const [content, version] = await this.#request("read", async (signal) => {
+      const [swapped, numbered] = await Promise.all([
+        this.#bucket.read(RECORD_PATH, signal),
+        isSwapped ? undefined : readNumbered(this.#bucket, signal),
+      ]);
+      const stored = numbered ?? swapped;
+      this.#number = numbered?.number ?? 0;
+      return [parseRecord(stored?.text ?? ""), stored?.version] as const;
     });
-    return this.#see(record, version, this.#deps.clock.monotonicMs() - sentMs);
+    return this.#see(content, version, this.#deps.clock.monotonicMs() - sentMs);
   }
 
   /** Undefined after a conflict. @throws BucketError; the write may still take effect */
-  async swap({ version }: RecordView, record: ClusterRecord, until?: AbortSignal): Promise<RecordView | undefined> {
-    const nonce = this.#nonce();
-    const result = await this.#swap(RECORD_PATH, recordText(record, nonce), version, until);
-    return typeof result === "string" ? undefined : this.#see({ ...record, nonce }, result.version, 0);
+  async swap({ version }: RecordView, record: ClusterRecord | Opening, until?: AbortSignal): Promise<RecordView | undefined> {
+    const text = recordText(record, this.#nonce());
+    if (!(await this.isSupported())) return this.#append(version, text);
+    const result = await this.#swap(RECORD_PATH, text, version, until);
+    return typeof result === "string" ? undefined : this.#see(parseRecord(text), result.version, 0);
+  }
+
+  async #append(expected: string | undefined, text: string): Promise<RecordView | undefined> {
+    if ((await this.read()).version !== expected) return undefined;
+    this.#number += 1;
+    await this.#request("write", (signal) => writeNumbered(this.#bucket, this.#number, text, signal));
+    const view = await this.read();
+    return view.version === text ? view : undefined;
   }
 
   /** The time so far does not show a dead cluster: it had a quorum, or the bucket rejected writes. */
@@ -80,8 +98,9 @@ export class RecordStore {
     this.view &&= { ...this.view, staleMs: 0 };
   }
 
-  /** Probes once whether the bucket honours both conditions. @throws BucketError */
+  /** Probes once whether the bucket can swap the record. @throws BucketError */
   isSupported(): Promise<boolean> {
+    if (this.#number > 0) return Promise.resolve(false);
     this.#probing ??= this.#probe().catch((error: unknown) => {
       this.#probing = undefined;
       throw error;
@@ -98,11 +117,18 @@ export class RecordStore {
     await this.#readProbe();
   }
 
-  #probe(): Promise<boolean> {
-    return probeSwaps(this.#bucket, {
-      read: () => this.#readProbe(),
-      swap: (expected) => this.#swap(PROBE_PATH, this.#nonce(), expected),
-    });
+  async #probe(): Promise<boolean> {
+    const scratch = { read: () => this.#readProbe(), swap: (expected?: string) => this.#swap(PROBE_PATH, this.#nonce(), expected) };
+    const probe = (): Promise<boolean | "denied"> =>
+      probeSwaps(this.#bucket, scratch).catch((error: Error) =>
+        httpStatusOf(error.cause) === FORBIDDEN ? "denied" : Promise.reject(error),
+      );
+    const result = await probe();
+    if (result !== "denied") return result;
+    // A revoked key is denied everything. A retention policy permits a new object, and only that.
+    await this.#request("write", (signal) => putText(this.#bucket, `${PROBE_PATH}-${this.#nonce()}`, "", signal));
+    await this.#readProbe();
+    return (await probe()) === true;
   }
 
   async #readProbe(): Promise<string | undefined> {
@@ -117,11 +143,11 @@ export class RecordStore {
     return this.#deps.random.bits64().toString(16);
   }
 
-  #see(record: ClusterRecord | undefined, version: string | undefined, requestMs: number): RecordView {
+  #see(content: RecordContent, version: string | undefined, requestMs: number): RecordView {
     const nowMs = this.#deps.clock.monotonicMs();
     const gapMs = this.problem === undefined ? Math.min(GAP_MS_MAX + Math.min(requestMs, this.#timeoutMs), nowMs - this.#seenMs) : 0;
     const before = this.view === undefined ? this.#waited : { ...this.view, staleMs: this.view.staleMs + gapMs };
-    this.view = { record, version, staleMs: before !== undefined && before.version === version ? before.staleMs : 0 };
+    this.view = { ...content, version, staleMs: before !== undefined && before.version === version ? before.staleMs : 0 };
     this.#seenMs = nowMs;
     this.problem = undefined;
     return this.view;

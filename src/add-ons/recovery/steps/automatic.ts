@@ -2,14 +2,21 @@
  * One attempt at an automatic restore or failover, once the record has been stale for its lease.
  */
 
-import { pause } from "../../../base/async/waiting.ts";
+import type { BackupConfig } from "../../../config/backup-settings.ts";
 import { writeRecoverySnapshot } from "../../../server/directory/transitions.ts";
 import { ArchiveError } from "../../continuous-backup/errors.ts";
-import { BUMP_MARGIN, currentTimelines } from "../../continuous-backup/format/lineage.ts";
-import { quietMs } from "../../continuous-backup/restore/founding.ts";
+import { BUMP_MARGIN, timelinesText } from "../../continuous-backup/format/lineage.ts";
 import type { Verdict } from "../../joining/recovery.contract.ts";
-import { currentGeneration, newestSurvivor, restorerIn, type Survivor, whyNotRecover } from "../protocol/recovery-step.ts";
-import { type RecordAccess, type RecoveryContext, readRecord } from "../replica/context.ts";
+import { emptyAdvice } from "../owner/founding-gate.ts";
+import {
+  currentGeneration,
+  newestSurvivor,
+  quorumLossAdvice,
+  restorerIn,
+  type Survivor,
+  whyNotRecover,
+} from "../protocol/recovery-step.ts";
+import { type RecordAccess, type RecoveryContext, readRecord, whyNotEntitled } from "../replica/context.ts";
 import { takeSurvey } from "../replica/survey.ts";
 import { type BackupView, type Download, download, type OnProgress, viewBackup } from "./backup-source.ts";
 import { claimGeneration, ownDataSource, type Situation } from "./claim.ts";
@@ -23,7 +30,8 @@ interface Chosen extends Situation {
 
 /** @throws why the attempt has failed */
 export async function recoverAutomatically(context: RecoveryContext, access: RecordAccess, onProgress: OnProgress): Promise<Verdict> {
-  if (!(await access.store.isSupported())) return { outcome: "no-record" };
+  if (!(await access.store.isSupported()))
+    return { outcome: "wait", reason: `an automatic restore needs conditional writes; ${quorumLossAdvice(context.policy)}` };
   // Before the choice, so that a replica without space yields, and no download fills its disk.
   await requireSpace(context, undefined).catch((error: unknown) => {
     context.local.lacksSpace = error instanceof ArchiveError;
@@ -37,17 +45,9 @@ export async function recoverAutomatically(context: RecoveryContext, access: Rec
   const record = first.view?.record;
   // An empty cluster would supersede volumes that may still return. A bump alone shows no data.
   if (first.survivor === undefined && timeline === undefined && (record?.revision ?? 0) % BUMP_MARGIN > 1) {
-    const advice = "correct the URL, or to start empty, delete cluster-record and owner there and empty the data directories";
-    throw new ArchiveError(`it has no data, but the cluster had reached revision ${record?.revision}; ${advice}`);
+    const advice = emptyAdvice(context.backup as BackupConfig, access);
+    throw new ArchiveError(`it has no data, but the cluster had reached revision ${record?.revision}. ${advice}`);
   }
-  // A cluster that keeps no record uploads without a heartbeat.
-  if (
-    timeline !== undefined &&
-    record !== undefined &&
-    context.backup !== undefined &&
-    timeline.newest.timeMs > record.timeMs + record.leaseMs
-  )
-    await pause(context.deps.clock, quietMs(timeline, context.backup, context.deps.clock), context.signal);
   context.local.isRestoring = first.survivor === undefined;
   const restoredFrom = first.survivor
     ? undefined
@@ -66,22 +66,19 @@ export function newestIn({ timelines, candidates: [timeline], point }: BackupVie
   return { timelines, timeline, target: point === undefined || point.id === timeline?.newest.id ? {} : { revision: point.revision } };
 }
 
-/** The recorded cluster was restored by hand, and may be a drill. Only its survivors continue it. */
-function isUndecided({ timelines, candidates: [own] }: BackupView): boolean {
-  return own?.origin?.isGuest === true && currentTimelines(timelines).some((one) => one !== own);
-}
-
 async function choose(context: RecoveryContext, access: RecordAccess, moreUrls: readonly string[]): Promise<Chosen | Verdict> {
   const view = await readRecord(context, access);
-  const { record, staleMs, foreign } = view;
+  const { record, staleMs } = view;
   if (record === undefined) return { outcome: "wait" };
   const survey = await takeSurvey(context, moreUrls);
-  const reason = foreign ?? whyNotRecover(record, staleMs, survey, context.policy);
+  const reason = whyNotEntitled(context, record) ?? whyNotRecover(record, staleMs, survey, context.policy);
   if (reason !== undefined) return { outcome: "wait", reason };
   const current = currentGeneration(record.generation, survey);
   const backup = await viewBackup(context, current, record);
-  if (backup.candidates.length > 1 || (isUndecided(backup) && survey.replicas.every(({ data }) => data === undefined)))
-    return { outcome: "no-record" };
+  if (backup.candidates.length > 1) {
+    const advice = `choose one of ${timelinesText(backup.candidates)}, and run: ${context.policy.command} --timeline NAME`;
+    return { outcome: "wait", reason: `the backup has the timelines of several clusters; ${advice}` };
+  }
   const survivor = newestSurvivor(current, survey, backup.point);
   const { instance, name } = survivor ?? restorerIn(survey) ?? context.local.status();
   if (instance === context.client.instance) return { view, survey, current, backup, survivor };

@@ -9,8 +9,8 @@ import { currentTimelines, hadSnapshot, hasData, readSummaries, replaces, type S
 import { creationTimeOf, historyIdentityOfTimeline, type Point } from "../../continuous-backup/format/names.ts";
 import { restoredFromText } from "../../continuous-backup/format/restored-from.ts";
 import type { Archive } from "../../continuous-backup/restore/archive.ts";
-import { lastRestorable, requireKey } from "../../continuous-backup/restore/founding.ts";
 import { withMemberArchive } from "../../continuous-backup/restore/member-archive.ts";
+import { lastRestorable, requireKey } from "../../continuous-backup/restore/newest.ts";
 import type { Target } from "../../continuous-backup/restore/plan.ts";
 import type { Replayed } from "../../continuous-backup/restore/replay.ts";
 import { writeSnapshotFile } from "../../continuous-backup/restore/snapshot-file.ts";
@@ -67,22 +67,25 @@ function isOfCluster({ name, header }: Summary, cluster: string): boolean {
 }
 
 /**
- * The timeline of the latest of `clusters` that has one. An unrelated timeline counts too if it
- * began after the last heartbeat, or if the recorded cluster began beside it, as a drill would, or
- * if an operator has chosen it instead.
+ * The current timelines of the latest of `clusters` that has any. It has several if copies of its
+ * store have run. Up to 0.10.0, a store could also upload without the record. So an unrelated timeline
+ * counts too if it began after the last heartbeat, or if the recorded cluster began beside it, as a
+ * drill would, or if an operator has chosen it instead.
  */
 function candidatesIn(timelines: readonly Summary[], clusters: readonly string[], record: ClusterRecord | undefined): readonly Summary[] {
   const related = clusters.map((cluster) => timelines.filter((one) => isOfCluster(one, cluster)));
   const latest = related.map((some) => some.filter(hadSnapshot)).findLast((some) => some.length > 0);
-  const own = latest && (currentTimelines(latest).find(({ name }) => name === record?.timeline) ?? latest.at(-1));
+  const copies = currentTimelines(latest ?? []);
+  const own = copies.at(-1);
   const current = currentTimelines(timelines).filter(hasData);
   if (own === undefined) return current;
   const beganMs = Math.min(...related.flat().map(({ name }) => creationTimeOf(name)));
   const isRival = (one: Summary): boolean =>
+    own.origin?.isGuest === true ||
     creationTimeOf(one.name) > (record?.timeMs ?? own.newest.timeMs) ||
     (creationTimeOf(one.name) < beganMs && one.newest.timeMs > beganMs) ||
     (one.origin?.isPromoted === true && replaces(one, own));
-  return [own, ...current.filter((one) => !related.flat().includes(one) && one.newest.revision > 1 && isRival(one))];
+  return [...copies, ...current.filter((one) => !related.flat().includes(one) && one.newest.revision > 1 && isRival(one))];
 }
 
 export interface Download {

@@ -36,7 +36,7 @@ import { hasPeers, MEMBERS_MAX } from "../../joining/protocol.ts";
 import { type Generation, isSameCluster, nextGeneration } from "../protocol/generation.ts";
 import { reliesOnPromises } from "../protocol/in-sync-step.ts";
 import { assertClusterIsGone, assertNumbersRise } from "../protocol/invariants.ts";
-import { type ClusterRecord, leaseLeftMs } from "../protocol/record.ts";
+import { type ClusterRecord, hasFailover, leaseLeftMs } from "../protocol/record.ts";
 import { ABSENT_MS, type Survey, type Survivor } from "../protocol/recovery-step.ts";
 import { type RecordAccess, type RecoveryContext, reasonOf } from "../replica/context.ts";
 import type { Claim } from "../replica/notes.ts";
@@ -99,6 +99,7 @@ export async function claimGeneration(
     ...raisedNumbers(situation, source),
     report: reportOf(context, situation, source),
     aside: local.member && nextAttempt(await asideNames(deps.disk, dataPathsOf(config)), "kept"),
+    isUnrecorded: access !== undefined && situation.view === undefined,
     nextStep: source.kind === "own-data" ? "save" : "set-aside",
   };
   if (situation.isRunning !== true) assertClusterIsGone(situation.view, situation.survey);
@@ -136,7 +137,7 @@ function raisedNumbers({ view, survey, backup }: Situation, source: Source): Pic
   throw new ArchiveError(`the next generation would have ${numbers}, so the cluster record or the backup has an invalid number`);
 }
 
-/** For offline restores, which do not read the record. */
+/** For restores by hand, which take their revision from the archive. */
 async function reserve(context: RecoveryContext, revision: Revision): Promise<void> {
   try {
     await withArchive(context, (archive) => reserveRevision(archive, revision));
@@ -159,12 +160,12 @@ async function swapIn(
   let replaced = decidedOn as RecordView;
   for (let attempt = 0; attempt < SWAP_ATTEMPTS; attempt += 1) {
     const { record, version, staleMs } = replaced;
-    const swapped = await store.swap(replaced, claimRecord(context, access, record, claim)).catch(unlessFailed);
+    const swapped = await store.swap(replaced, claimRecord(context, access, replaced, claim)).catch(unlessFailed);
     // The write may have taken effect although its response was lost.
     const view = swapped ?? (await store.read().catch(unlessFailed));
     if (view === undefined || view.version === version) await pause(context.deps.clock, RETRY_MS, context.signal);
     else if (view.record?.generation.cluster === claim.generation.cluster) {
-      const isEnforced = context.policy.failover || record?.failover === true || record?.inSync !== undefined;
+      const isEnforced = context.policy.failover || (record !== undefined && hasFailover(record));
       const leftMs = record === undefined ? access.leaseMs - staleMs : leaseLeftMs(record, staleMs);
       return { view, leaseLeftMs: isEnforced ? leftMs : 0 };
     } else if (isRunning === true && view.record?.generation.cluster === record?.generation.cluster) replaced = view;
@@ -173,7 +174,8 @@ async function swapIn(
   throw new BucketError(store.problem ?? `cannot write the cluster record at ${store.url}`);
 }
 
-function claimRecord(context: RecoveryContext, access: RecordAccess, previous: ClusterRecord | undefined, claim: Claim): ClusterRecord {
+function claimRecord(context: RecoveryContext, access: RecordAccess, view: RecordView, claim: Claim): ClusterRecord {
+  const { record: previous, opening } = view;
   const { owner, policy, deps, replica } = context;
   const { generation, term, revision } = claim;
   const peerUrls = hasPeers(replica) ? [...new Set([...claim.peerUrls, ...(previous?.peerUrls ?? [])])].slice(0, MEMBERS_MAX) : [];
@@ -186,6 +188,8 @@ function claimRecord(context: RecoveryContext, access: RecordAccess, previous: C
     failover: policy.failover && access.pausesWithoutBucket && !(previous !== undefined && reliesOnPromises(previous)),
     inSync: policy.failover ? previous?.inSync : undefined,
     id: previous?.id,
+    former: (opening ?? previous)?.former,
+    offer: previous?.offer,
     timeMs: deps.clock.wallMs(),
   };
 }

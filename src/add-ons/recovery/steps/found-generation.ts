@@ -6,6 +6,7 @@
  */
 
 import { recoverySnapshotPath } from "../../../server/config/directories.ts";
+import { presumedAt, writeBackupFile } from "../../../server/directory/backup-file.ts";
 import {
   discardRecoverySnapshot,
   discardRestore,
@@ -54,7 +55,7 @@ async function applyWholeLog(site: FounderSite, { storage, state }: OwnFiles): P
 }
 
 export async function foundGeneration(site: FounderSite, claim: Claim): Promise<void> {
-  const { deps, file } = site;
+  const { config, deps, file } = site;
   const { generation, token, revision, term, aside } = claim;
   if (claim.nextStep === "set-aside" && aside !== undefined) {
     await moveDataAside(site, "kept", aside);
@@ -63,6 +64,7 @@ export async function foundGeneration(site: FounderSite, claim: Claim): Promise<
   await discardRestore(site);
   await writeCluster(site, claim);
   await forgetMember(site);
+  if (claim.isUnrecorded === true && config.backupUrl !== undefined) await writeBackupFile(site, presumedAt(config.backupUrl));
   await file.update(({ id, clusters, lasting }) => ({ id, clusters, lasting, founding: token, recovery: { successor: generation } }));
   await discardRecoverySnapshot(site);
   deps.logger.info({ generation: generation.number, revision, term }, "recovered the cluster");

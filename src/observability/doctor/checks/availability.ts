@@ -82,7 +82,7 @@ const singleVoter: Check = ({ members, voters }) => {
   if (voters.length !== 1 || !members.some(({ status }) => status?.errors.some((error) => SINGLE_VOTER.test(error)))) return [];
   const summary = `The cluster has shrunk to one voter. Only ${namesOf(voters)} may have the newest writes, and no replica serves without it.`;
   const advice =
-    "Start the other replicas, which get their votes back. With persistent volumes, set shrinkOnClose: false (--shrink-on-close=false). " +
+    "Start the other replicas, which get their votes back. With persistent volumes, turn ephemeral off. " +
     "If one replica is intended, remove the others with `member remove`, and list only it in peers (with dns, set bootstrapExpect: 1).";
   return [finding("single-voter", members.length > 1 ? "warning" : "note", voters, summary, advice)];
 };

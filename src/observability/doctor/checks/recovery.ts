@@ -17,13 +17,13 @@ const clusterRecord: Check = ({ members }) => {
   const summary = `The cluster has no heartbeat in its bucket: ${state.problem}.`;
   const advice =
     state.isUnsupported === true
-      ? "An automatic restore needs all founders, and does not stop old volumes from serving."
-      : "Unless the reason names a remedy, check the bucket and its credentials. New replicas that cannot reach this cluster may replace it.";
+      ? "Replicas do not restore this backup by themselves, so a loss of all disks needs `holdfastutl recover`."
+      : "Unless the reason names a remedy, check the bucket and its credentials. Until then, `holdfastutl recover` cannot see that this cluster runs.";
   return [finding("cluster-record", state.isUnsupported === true ? "note" : "warning", troubled, summary, advice)];
 };
 
 const versionedRecord: Check = ({ members }) => {
-  if (!members.some(({ vitals }) => vitals?.recovery?.keepsVersions === true)) return [];
+  if (!members.some(({ vitals }) => vitals?.recovery?.keepsVersions === true && vitals.recovery.failover !== "off")) return [];
   const summary = "The cluster record is in a versioned bucket, which keeps every heartbeat.";
   const advice = "Set --backup-record-url to a bucket without versioning. Some MinIO releases reject version 10,001, after 14 hours.";
   return [finding("record-versioned", "warning", [], summary, advice)];
