@@ -1,4 +1,5 @@
 # Three members on one host: docker compose -f deploy/compose.yaml up -d
+# The first time, also: docker compose -f deploy/compose.yaml exec n1 etcdutl init --data-dir /var/lib/etcd/default
 # Clients on the host reach them at 127.0.0.1:2379, :22379 and :32379. A member whose volume was removed joins again by itself.
 # Set ETCD_CLUSTER_SECRET to the output of `holdfastutl secret generate`, or ETCD_INSECURE=true for open ports without TLS.
 # Without either, the members exit, and their log says so.
@@ -12,8 +13,7 @@ x-member: &member
     - /usr/local/bin/etcd
     - join
     - http${ETCD_CLUSTER_SECRET:+s}://n1:2380,http${ETCD_CLUSTER_SECRET:+s}://n2:2380,http${ETCD_CLUSTER_SECRET:+s}://n3:2380
-    - --shrink-on-close=false
-  # For a continuous backup: ETCD_BACKUP_URL, ETCD_BACKUP_RESTORE=auto and the bucket's credentials.
+  # For a continuous backup: ETCD_BACKUP_URL and the bucket's credentials.
   env_file: [{ path: backup.env, required: false }]
   cap_drop: [ALL]
   read_only: true

@@ -5,7 +5,7 @@
  *     node flags.js
  *
  * For several machines, also set PEERS to their host names, and CLUSTER_SECRET to the output of
- * `holdfastutl secret generate`.
+ * `holdfastutl secret generate`. The first time, run `holdfastutl init --data-dir .data` on one.
  */
 import { randomUUID } from "node:crypto";
 import { once } from "node:events";

@@ -7,8 +7,10 @@
  *     PEERS_DNS=app node service.js             # one name that resolves to all replicas
  *
  * Several machines need CLUSTER_SECRET, the output of `holdfastutl secret generate`.
- * With BACKUP_URL, such as s3://bucket/app, the service also survives the loss of all machines.
- * With FAILOVER=true it survives the loss of any of them. Also set PAUSE_WITHOUT_BUCKET=false.
+ * With BACKUP_URL, such as s3://bucket/app, the data also survives the loss of all machines.
+ * A new service with either waits for `holdfastutl init`, and prints that command.
+ * Set EPHEMERAL=true if a replica's disk ends with it. That needs BACKUP_URL.
+ * With FAILOVER=true it recovers from any loss by itself. Also set PAUSE_WITHOUT_BUCKET=false.
  * In a StatefulSet with volumes, set STATEFULSET=true, and allow the pods to get that object.
  */
 import { existsSync } from "node:fs";
@@ -23,7 +25,7 @@ import { holdfast } from "holdfast/fastify";
 const DEFAULT_DATA = existsSync("data") && !existsSync(".data/host") ? "data" : ".data";
 const { PEERS, PEERS_DNS, ADDRESS, DATA = DEFAULT_DATA, HOST = "localhost", PORT = "8080" } = process.env;
 const { CONSOLE_PASSWORD, CRON = "* * * * *", LOG_LEVEL = "warn" } = process.env;
-const { CLUSTER_SECRET, ALLOW_PLAINTEXT, BACKUP_URL, FAILOVER, PAUSE_WITHOUT_BUCKET, STATEFULSET } = process.env;
+const { CLUSTER_SECRET, ALLOW_PLAINTEXT, BACKUP_URL, EPHEMERAL, FAILOVER, PAUSE_WITHOUT_BUCKET, STATEFULSET } = process.env;
 const KEEP = { ttlSeconds: 3600 };
 
 const app = fastify({ logger: { level: LOG_LEVEL }, pluginTimeout: 120_000 });
@@ -39,11 +41,10 @@ await app.register(holdfast, {
     secret: CLUSTER_SECRET,
     allowPlaintext: ALLOW_PLAINTEXT, // "all" for the deploy that adds the secret
     backupUrl: BACKUP_URL,
-    backupRestore: BACKUP_URL ? "auto" : "off",
+    ephemeral: EPHEMERAL === "true",
     failover: FAILOVER === "true",
     pauseWithoutBucket: PAUSE_WITHOUT_BUCKET !== "false",
-    // With volumes, a replica keeps its vote while it is stopped, and leaves on a scale-down.
-    ...(STATEFULSET === "true" && { shrinkOnClose: false, leaveOnClose: "statefulset" }),
+    leaveOnClose: STATEFULSET === "true" && "statefulset",
   },
   health: true,
   console: CONSOLE_PASSWORD ? { password: CONSOLE_PASSWORD } : false,

@@ -5,7 +5,8 @@
  *     WEBHOOK_URL=https://hooks.example.com node webhooks.js  # posts to WEBHOOK_URL/<customer>
  *
  * For several machines, also set PEERS to their host names, and CLUSTER_SECRET to the output of
- * `holdfastutl secret generate`. CONSOLE_PASSWORD enables the console at /holdfast/console/.
+ * `holdfastutl secret generate`. The first time, run `holdfastutl init --data-dir .data` on one.
+ * CONSOLE_PASSWORD enables the console at /holdfast/console/.
  */
 import { once } from "node:events";
 import express from "express";

@@ -39,7 +39,7 @@ describe("deploy", () => {
         .replaceAll("$(POD_NAME)", "holdfast-1")
         .replaceAll("$(NAMESPACE)", "stores"),
     );
-    expect([kubernetes, variables.HOLDFAST_SHRINK_ON_CLOSE]).toEqual(["--kubernetes", "false"]);
+    expect(kubernetes).toBe("--kubernetes");
     const { server } = resolveConfig(toConfig(withoutFiles(parseCommandLine(flags).values)));
     expect(founders.split(",")).toHaveLength(3);
     expect(founders.split(",")).toContain(server.initialAdvertisePeerUrls[0]);
@@ -60,7 +60,6 @@ describe("deploy", () => {
       const { server } = resolveConfig(toConfig(new Map([...line.values, ...variables.values])));
       expect(server.initialAdvertisePeerUrls).toEqual([`${secret === undefined ? "http" : "https"}://${name}:2380`]);
       expect(entrypoint[2]?.split(",")).toContain(server.initialAdvertisePeerUrls[0]);
-      expect(entrypoint[3]).toBe("--shrink-on-close=false");
     }
   });
 

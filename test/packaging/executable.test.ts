@@ -94,6 +94,7 @@ describe("the executable", { timeout: 300_000 }, () => {
     const variables = Object.entries(S3_ENVIRONMENT).map(([name, value]) => `${name}=${value}`);
     const kind = { name: "etcd", command: ["env", ...variables, join(programs, "etcd")] } as const;
     await using cluster = new ProcessCluster({ kind, portBase: await freePorts(2), flags });
+    await run(join(programs, "etcdutl"), ["init", s3.url], { env: S3_ENVIRONMENT });
     await cluster.startAll();
     await tool("etcdctl", "--endpoints", cluster.first.spec.clientUrl, "put", "a", "b");
     await eventually("the write is uploaded", () => [...s3.objects.keys()].some((path) => path.includes("-r2-")));

@@ -204,8 +204,9 @@ describe("the packed package", () => {
     using s3 = await startS3Stub();
     const directory = project("backup", "module");
     const utl = (...words: string[]): Promise<Ended> =>
-      node([join(scratch, "node_modules/holdfast/dist/cli/etcdutl.js"), "backup", ...words], directory);
-    const backupRecipient = [(await utl("keygen", "key")).stdout.trim()];
+      node([join(scratch, "node_modules/holdfast/dist/cli/etcdutl.js"), ...words], directory);
+    const backupRecipient = [(await utl("backup", "keygen", "key")).stdout.trim()];
+    await utl("init", s3.url);
     const program = `import { startEtcd } from "holdfast";
       const server = await startEtcd({ inMemory: true, listenClientUrls: [], listenPeerUrls: [], ...${JSON.stringify({ backupUrl: s3.url, backupRecipient })} });
       await server.ready;
@@ -213,7 +214,7 @@ describe("the packed package", () => {
       while (!/holdfast_backup_revision.* 2\\n/.test(await server.metrics.text())) await new Promise((resolve) => setTimeout(resolve, 20));
       await server.close();`;
     expect(await node(["--input-type=module", "-e", program], directory)).toMatchObject({ code: 0, stderr: "" });
-    const { code, stdout, stderr } = await utl("restore", s3.url, "--identity", "key", "--output", "out.db");
+    const { code, stdout, stderr } = await utl("backup", "restore", s3.url, "--identity", "key", "--output", "out.db");
     expect(stdout, `status ${code}: ${stderr}`).toContain("Restored revision 2");
   }, 120_000);
 

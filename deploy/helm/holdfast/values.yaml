@@ -60,9 +60,8 @@ clients:
 
 backup:
   # The continuous backup, such as s3://bucket/prefix?region=eu-west-1. One URL for each cluster.
+  # The members remember it. To remove the backup, set "none".
   url: ""
-  # Restore the backup after the loss of all volumes. If false, the members then wait for you.
-  autoRestore: true
   # A secret with variables, such as AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY.
   existingSecret: ""
 

@@ -28,7 +28,6 @@ spec:
       activeDeadlineSeconds: 10800
       template:
         metadata:
-          # An ordinary sidecar would keep running after the snapshot.
           annotations:
             sidecar.istio.io/nativeSidecar: "true"
         spec:

@@ -83,8 +83,6 @@ spec:
             # Do not add further members to the founders.
             - name: FOUNDERS
               value: "https://holdfast-0.holdfast.$(NAMESPACE).svc:2380,https://holdfast-1.holdfast.$(NAMESPACE).svc:2380,https://holdfast-2.holdfast.$(NAMESPACE).svc:2380"
-            - name: HOLDFAST_SHRINK_ON_CLOSE
-              value: "false"
           ports:
             - { name: client, containerPort: 2379 }
             - { name: peer, containerPort: 2380 }

@@ -1,4 +1,5 @@
 /** Three replicas of examples/flags as real processes. Consecutive requests go to different ones. */
+import { holdfastutl } from "../../support/operator.ts";
 import { type ChildProcess, spawn } from "node:child_process";
 import { randomBytes, randomUUID } from "node:crypto";
 import { once } from "node:events";
@@ -94,6 +95,7 @@ async function stop(replica: number): Promise<void> {
 beforeAll(async () => {
   prepareBuild();
   firstPort = await freePorts(6);
+  await holdfastutl(["init", "--data-dir", join(root, "0")]);
   await Promise.all(REPLICAS.map(start));
   cookie = (await call("POST", "/sessions", { user: "ada" })).headers.get("set-cookie")?.split(";")[0] ?? "";
 }, 300_000);

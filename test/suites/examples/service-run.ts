@@ -175,7 +175,7 @@ async function withDns(): Promise<void> {
 /** Destroys all processes and disks, and deploys the same settings again. `BACKUP_URL` is inherited. */
 async function withDisasters(): Promise<void> {
   const all = [0, 1, 2];
-  const settings = { PEERS: all.map(machines.peer).join(",") };
+  const settings = { PEERS: all.map(machines.peer).join(","), FAILOVER: "true" };
   for (const at of all) await start(at, settings);
   await check("three replicas", 3);
   for (let round = 1; round <= Number(process.env.DISASTERS ?? 1); round++) {

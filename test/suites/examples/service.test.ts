@@ -4,6 +4,7 @@
  * HOLDFAST_SERVICE_NODE the Node binary to run it with.
  */
 
+import { holdfastutl } from "../../support/operator.ts";
 import { execFile } from "node:child_process";
 import { mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -28,6 +29,8 @@ async function run(scenario: string, network: "loopback" | "named", env: NodeJS.
   const words = [NODE, (await programOf("test/suites/examples/service-run.ts")).path, scenario, SERVICE, directory];
   const [program = "", ...rest] = network === "named" ? ["unshare", "-rnm", ...words] : [...words, String(await freePorts(10))];
   try {
+    const place = env.BACKUP_URL ?? `--data-dir=${join(directory, "data-0")}`;
+    if (scenario !== "workers") await holdfastutl(["init", place], { env });
     return (await promisify(execFile)(program, rest, { env, timeout: TIMEOUT_MS - 30_000 })).stdout;
   } catch (error) {
     const logs = readdirSync(directory).filter((name) => name.endsWith(".log"));

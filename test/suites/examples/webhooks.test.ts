@@ -1,4 +1,5 @@
 /** Three replicas of examples/webhooks as real processes, with a receiver that fails on demand. */
+import { holdfastutl } from "../../support/operator.ts";
 import { type ChildProcess, spawn } from "node:child_process";
 import { randomBytes } from "node:crypto";
 import { once } from "node:events";
@@ -66,6 +67,7 @@ beforeAll(async () => {
   prepareBuild();
   firstPort = await freePorts(7);
   await once(receiver.listen(firstPort + 6, "127.0.0.1"), "listening");
+  await holdfastutl(["init", "--data-dir", join(root, "0")]);
   await Promise.all(REPLICAS.map(start));
 }, 300_000);
 

@@ -44,10 +44,12 @@ it("renders the same objects each time with existing secrets", () => {
   expect(ofKind(objects, "Secret")).toEqual([]);
 });
 
-it("without autoRestore, leaves the restore setting unset, so that a new cluster waits beside a backup", () => {
-  const podWith = (autoRestore: boolean): string => JSON.stringify(podOf(render({ backup: { url: "s3://bucket", autoRestore } })));
-  expect(podWith(true)).toContain('{"name":"ETCD_BACKUP_RESTORE","value":"auto"}');
-  expect(podWith(false)).not.toContain("ETCD_BACKUP_RESTORE");
+it.each([{}, { backup: { url: "s3://bucket" } }])("with %j, gives Argo CD no job that would let each sync start empty", (values) => {
+  expect(ofKind(render(values), "Job")).toEqual([]);
+});
+
+it("accepts the autoRestore that --reuse-values keeps in a release without a backup", () => {
+  expect(podOf(render({ backup: { autoRestore: true } }))).toEqual(podOf(render({})));
 });
 
 it.each(['{{ fail "x" }}: #\n---\n"ü\\', "$(POD_NAME)$$", "0123", "no"])("keeps %j as text", (text) => {
@@ -75,6 +77,7 @@ it.each<[object, string]>([
   [{ tls: { existingSecret: "a" }, clusterSecret: { existingSecret: "b" } }, "only one of"],
   [{ backup: { url: "file:///backup" } }, "needs a volume"],
   [{ backup: { existingSecret: "bucket" } }, "without backup.url"],
+  [{ backup: { url: "s3://bucket", autoRestore: false } }, "backup.autoRestore was removed"],
   [{ podLabels: { app: "a" } }, "selects the members"],
   [{ snapshots: { podLabels: { app: "a" } } }, "selects the members"],
   [{ extraArgs: ["--force-new-cluster"] }, "etcdutl recover"],

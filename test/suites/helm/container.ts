@@ -33,7 +33,7 @@ interface ContainerSpec extends Partial<Record<"startupProbe" | "livenessProbe" 
   readonly image: string;
   readonly command: readonly string[];
   readonly args: readonly string[];
-  readonly env: readonly Variable[];
+  readonly env?: readonly Variable[];
   readonly envFrom?: readonly { secretRef: { name: string; optional?: boolean } }[];
   readonly ports?: readonly { name: string; containerPort: number }[];
   readonly volumeMounts: readonly { name: string; mountPath: string }[];
@@ -103,7 +103,7 @@ export async function prepareContainer(pod: Pod, runtime: Runtime): Promise<Ente
 }
 
 async function environmentOf(pod: Pod, plane: ControlPlane): Promise<Record<string, string>> {
-  const [{ env: variables, envFrom = [] }] = pod.spec.containers;
+  const [{ env: variables = [], envFrom = [] }] = pod.spec.containers;
   // The kubelet sets these.
   const env: Record<string, string> = { KUBERNETES_SERVICE_HOST: GATEWAY, KUBERNETES_SERVICE_PORT: "6443" };
   const fields: Record<string, string> = { "metadata.name": pod.metadata.name, "metadata.namespace": pod.metadata.namespace };

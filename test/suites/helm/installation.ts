@@ -1,4 +1,5 @@
 /** An operator's steps on the release `holdfast`, in a namespace of its own. */
+import { printedCommand } from "../../support/printed-command.ts";
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { eventually } from "../../support/waiting.ts";
@@ -50,6 +51,14 @@ export class Installation {
     const section = readFileSync("docs/operations/kubernetes.md", "utf8").split(`\n### ${heading}\n`)[1] ?? "";
     const [, pod = "", command = ""] = /^kubectl exec -it? (\S+) -- (.*?)(?: <\S+)?$/m.exec(section) ?? assert.fail(`no "${heading}"`);
     return this.#pods.exec(this.namespace, pod, command.replace(/(?<=--to-time )\S+/, time), input);
+  }
+
+  /** Waits until the first pod logs that command, while no pod serves, and runs it there. */
+  async runPrinted(name: string): Promise<void> {
+    const printed = (): string[] | false => printedCommand(this.#pods.logOf(this.namespace, "holdfast-0"), name) ?? false;
+    const words = await eventually(`the pods wait for ${name}`, printed, PATIENCE_MS);
+    assert.deepEqual(this.addresses, [], `pods serve before ${name}`);
+    await this.#pods.exec(this.namespace, "holdfast-0", ["etcdutl", ...words].join(" "), "y\n");
   }
 
   async createSecret(name: string, stringData: object): Promise<void> {

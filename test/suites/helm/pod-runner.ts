@@ -48,10 +48,14 @@ export class PodRunner {
 
   /** Like `kubectl exec`. */
   async exec(namespace: string, name: string, command: string, input?: string | Uint8Array): Promise<string> {
-    const running = this.#inNamespace(namespace).find(({ pod }) => pod.metadata.name === name) ?? assert.fail(`${name} does not run`);
-    const executing = promisify(execFile)("env", running.enter(command.split(" ")), { timeout: PATIENCE_MS });
+    const executing = promisify(execFile)("env", this.#named(namespace, name).enter(command.split(" ")), { timeout: PATIENCE_MS });
     executing.child.stdin?.end(input);
     return (await executing).stdout;
+  }
+
+  /** Like `kubectl logs`. */
+  logOf(namespace: string, name: string): string {
+    return this.#named(namespace, name).process.output();
   }
 
   /** SIGKILL. The pods stay down until they are deleted. Returns their UIDs. */
@@ -62,6 +66,10 @@ export class PodRunner {
       running.process.signal("SIGKILL");
     }
     return crashed.map(({ pod }) => pod.metadata.uid);
+  }
+
+  #named(namespace: string, name: string): Running {
+    return this.#inNamespace(namespace).find(({ pod }) => pod.metadata.name === name) ?? assert.fail(`${name} does not run`);
   }
 
   #inNamespace(namespace: string): Running[] {

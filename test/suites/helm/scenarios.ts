@@ -64,6 +64,7 @@ async function lifecycle(site: Installation, directory: string): Promise<void> {
   const crashMs = performance.now();
   await site.destroyVolumes(0, 1, 2);
   const deletedMs = performance.now();
+  await site.runPrinted("recover");
   await site.settle(3);
   const lost = await load.lost();
   await load.stop();
@@ -106,8 +107,24 @@ async function small(site: Installation, directory: string): Promise<void> {
   assert.equal(await site.kubectl(GET_SECRET), secret);
   assert.equal(await site.ctl("--user=root:second get key"), "key\nkept\n");
   await assert.rejects(site.ctl("--user=root:first get key"), /authentication failed/);
+  assert.equal(await site.kubectl("get jobs -o name"), "job.batch/snapshot\n", "an installation on old volumes may start empty");
   await site.helm("uninstall holdfast");
   site.report("installed again on the old volumes, with another password");
+}
+
+/** Without a backup, all volumes are lost before the first upgrade. */
+async function emptied(site: Installation): Promise<void> {
+  await site.helm(`install holdfast ${CHART} --wait --wait-for-jobs`);
+  await site.settle(3);
+  await site.ctl("put key lost");
+  // As its time to live would.
+  await site.kubectl("delete job holdfast-init");
+  await site.destroyVolumes(0, 1, 2);
+  await site.runPrinted("init");
+  await site.settle(3);
+  assert.equal(await site.ctl("get key"), "");
+  await site.helm("uninstall holdfast");
+  site.report("started empty only after the printed command");
 }
 
 /** The second day: scaling, a rollback, and the guide's three recoveries. */
@@ -138,7 +155,7 @@ async function recovery(site: Installation, directory: string): Promise<void> {
 
   // The first pod is among the two, so the command must find the data elsewhere.
   await site.destroyVolumes(0, 1);
-  await eventually("the command recovers", () => site.recover("Lost quorum", "y\n"), PATIENCE_MS);
+  await eventually("the command recovers", () => site.recover("Lost quorum or all volumes", "y\n"), PATIENCE_MS);
   await step("lose two volumes", 3, Promise.resolve());
 
   // The time must be clearly between the two writes.
@@ -218,6 +235,7 @@ async function manifests(site: Installation): Promise<void> {
 export const SCENARIOS: Readonly<Record<string, (site: Installation, directory: string) => Promise<void>>> = {
   lifecycle,
   small,
+  emptied,
   upgrade,
   recovery,
   manifests,

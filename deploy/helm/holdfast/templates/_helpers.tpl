@@ -42,6 +42,22 @@ app: {{ include "holdfast.name" . | quote }}
 {{ lookup "apps/v1" "StatefulSet" .Release.Namespace (include "holdfast.name" .) | dig "spec" "template" "spec" dict | toJson }}
 {{- end -}}
 
+{{/*
+Empty unless `helm install` finds no volume of an earlier installation. Argo CD renders each sync as
+an installation, but without the API server, so that even a list is empty.
+*/}}
+{{- define "holdfast.isNew" -}}
+{{- if .Release.IsInstall -}}
+{{- with lookup "v1" "PersistentVolumeClaim" .Release.Namespace "" -}}
+{{- $isNew := true -}}
+{{- range .items -}}
+{{- if regexMatch (printf "^data-%s-[0-9]+$" (include "holdfast.name" $)) .metadata.name }}{{ $isNew = false }}{{ end -}}
+{{- end -}}
+{{- if $isNew }}true{{ end -}}
+{{- end -}}
+{{- end -}}
+{{- end -}}
+
 {{/* The scheme in the member list. Unless it is set, a running release keeps the one that its clients follow. */}}
 {{- define "holdfast.advertisedScheme" -}}
 {{- $isPlain := .Values.clients.advertisePlaintext -}}
@@ -74,6 +90,11 @@ app: {{ include "holdfast.name" . | quote }}
 {{- end -}}
 {{- end -}}
 
+{{/* Empty without a backup. */}}
+{{- define "holdfast.backupUrl" -}}
+{{ if ne (toString .Values.backup.url) "none" }}{{ .Values.backup.url }}{{ end }}
+{{- end -}}
+
 {{- define "holdfast.clusterSecret" -}}
 {{ .Values.clusterSecret.existingSecret | default (printf "%s-cluster" (include "holdfast.name" .)) }}
 {{- end -}}
@@ -87,7 +108,7 @@ app: {{ include "holdfast.name" . | quote }}
 {{- end -}}
 {{- end -}}
 
-{{/* The members and the snapshot job share the definitions below. */}}
+{{/* The members and the jobs share the definitions below. */}}
 {{- define "holdfast.pod" -}}
 # A service whose name begins with "etcd" would add ETCD_* variables.
 enableServiceLinks: false
@@ -132,6 +153,19 @@ securityContext:
       name: {{ include "holdfast.clusterSecret" . | quote }}
       key: {{ quote .Values.clusterSecret.key }}
 {{- end }}
+{{- end -}}
+
+{{- define "holdfast.envFrom" -}}
+{{- $sources := .Values.extraEnvFrom | default list -}}
+{{- with .Values.backup.existingSecret -}}
+{{- $sources = prepend $sources (dict "secretRef" (dict "name" .)) -}}
+{{- end -}}
+{{- with $sources }}{{ toYaml . }}{{ end -}}
+{{- end -}}
+
+{{/* Takes the user's annotations. An ordinary sidecar would keep running after the job. */}}
+{{- define "holdfast.jobAnnotations" -}}
+{{ merge dict (. | default dict) (dict "sidecar.istio.io/nativeSidecar" "true") | toYaml }}
 {{- end -}}
 
 {{- define "holdfast.claim" -}}

@@ -28,8 +28,7 @@ spec:
           {{- with .Values.snapshots.podLabels }}
           labels: {{- toYaml . | nindent 12 }}
           {{- end }}
-          # An ordinary sidecar would keep running after the snapshot.
-          annotations: {{- merge dict (.Values.snapshots.podAnnotations | default dict) (dict "sidecar.istio.io/nativeSidecar" "true") | toYaml | nindent 12 }}
+          annotations: {{- include "holdfast.jobAnnotations" .Values.snapshots.podAnnotations | nindent 12 }}
         spec:
           restartPolicy: Never
           automountServiceAccountToken: false

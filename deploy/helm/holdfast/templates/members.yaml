@@ -74,14 +74,8 @@ spec:
             {{- range .Values.extraArgs }}
             - {{ include "holdfast.literal" . }}
             {{- end }}
-          {{- if or .Values.backup.existingSecret .Values.extraEnvFrom }}
-          envFrom:
-            {{- with .Values.backup.existingSecret }}
-            - secretRef: { name: {{ quote . }} }
-            {{- end }}
-            {{- with .Values.extraEnvFrom }}
-            {{- toYaml . | nindent 12 }}
-            {{- end }}
+          {{- with include "holdfast.envFrom" . }}
+          envFrom: {{- nindent 12 . }}
           {{- end }}
           env:
             - name: POD_NAME
@@ -90,8 +84,6 @@ spec:
             # Do not add further members to the founders.
             - name: FOUNDERS
               valueFrom: { configMapKeyRef: { name: {{ $name }}-size, key: founders } }
-            - name: HOLDFAST_SHRINK_ON_CLOSE
-              valueFrom: { configMapKeyRef: { name: {{ $name }}-size, key: shrink-on-close } }
             {{- with include "holdfast.rootSecret" . }}
             - name: HOLDFAST_ROOT_PASSWORD
               valueFrom: { secretKeyRef: { name: {{ quote . }}, key: {{ quote $.Values.auth.key }} } }
@@ -99,10 +91,6 @@ spec:
             {{- if .Values.backup.url }}
             - name: ETCD_BACKUP_URL
               value: {{ include "holdfast.literal" .Values.backup.url }}
-            {{- if .Values.backup.autoRestore }}
-            - name: ETCD_BACKUP_RESTORE
-              value: auto
-            {{- end }}
             {{- end }}
             {{- with .Values.extraEnv }}
             {{- toYaml . | nindent 12 }}

@@ -6,5 +6,5 @@ metadata:
   {{- include "holdfast.metadata" (list . "-size") | nindent 2 }}
 data:
   founders: {{ include "holdfast.founders" . | quote }}
-  {{- /* Two members stay available in a rolling update only by shrinking. */}}
+  {{- /* Pods of 0.10.0 and earlier cannot restart without this key while an upgrade replaces them. */}}
   shrink-on-close: {{ has (int .Values.replicas) (list 1 2) | quote }}

@@ -87,7 +87,7 @@ it("loads the S3 backup", async () => {
   Object.assign(process.env, { AWS_ACCESS_KEY_ID: "id", AWS_SECRET_ACCESS_KEY: "secret" });
   const backupUrl = `s3://bucket?endpoint=http://127.0.0.1:${(bucket.address() as AddressInfo).port}`;
   const requested = once(bucket, "request");
-  const server = await startEtcd({ ...IN_MEMORY, inMemory: false, dataDir: mkdtempSync("data-"), backupUrl, backupRestore: "off" });
+  const server = await startEtcd({ ...IN_MEMORY, inMemory: false, dataDir: mkdtempSync("data-"), backupUrl });
   await requested;
   await server.close();
   bucket.close();
