@@ -177,6 +177,7 @@ async function main(directory: string): Promise<void> {
   const newBackup = (): Backup => {
     rmSync(join(directory, "backup"), { recursive: true, force: true });
     const url = s3?.url(`backup-${made++}`) ?? pathToFileURL(join(directory, "backup")).href;
+    execFileSync(process.execPath, [UTL, "init", url], { stdio: "pipe" });
     return {
       url,
       serverFlags: ["--backup-url", url, ...encryption],

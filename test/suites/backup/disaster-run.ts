@@ -3,6 +3,7 @@
  * partitioned. Then all are destroyed. Random points of the backup must have the contents and the
  * HashKV that a member reported at that revision.
  */
+import { holdfastutl } from "../../support/operator.ts";
 import assert from "node:assert/strict";
 import { randomBytes, randomInt } from "node:crypto";
 import { parseArgs } from "node:util";
@@ -119,6 +120,7 @@ Object.assign(process.env, S3_ENVIRONMENT);
 await using site = new Site();
 await using s3 = values.seaweedfs === undefined ? undefined : await startSeaweedfs(values.seaweedfs, site.path("s3"));
 const url = s3?.url("cluster") ?? site.url;
+await holdfastutl(["init", url]);
 await runAndDestroy(url);
 const verified = await backup("verify", url);
 console.log(verified.stdout + verified.stderr);

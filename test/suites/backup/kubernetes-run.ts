@@ -3,6 +3,7 @@
  * compacts, and brings it back as docs/operations/continuous-backup.md says. kubectl, a watch and
  * the informers of kube-controller-manager must see it without a restart.
  */
+import { holdfastutl } from "../../support/operator.ts";
 import assert from "node:assert/strict";
 import { execFile, execFileSync } from "node:child_process";
 import { join, resolve } from "node:path";
@@ -24,6 +25,7 @@ prepareBuild();
 execFileSync("ip", ["link", "set", "lo", "up"]);
 await using site = new Site();
 await using cluster = new ProcessCluster({ kind: holdfastKind(SERVER), portBase: 2379, flags: ["--backup-url", site.url] });
+await holdfastutl(["init", site.url]);
 await cluster.startAll();
 
 await using kube = new KubeApiServer(tools, site.directory);

@@ -77,7 +77,7 @@ async function loseDisk(): Promise<void> {
   note(`app-${leader.at} has joined again`);
 }
 
-await Promise.all([0, 1, 2].map((at) => service.start(at)));
+await service.create();
 const networkClient = await service.startNetworkClient();
 await service.client.put("quiet/first", "");
 // The collection stays far below its limit, which must therefore reject none of its writes.

@@ -2,6 +2,7 @@
  * Runs the README's program and the network client. The program takes no address, so each replica
  * needs a machine of its own. It also takes none of the flags of `ProcessCluster`.
  */
+import { holdfastutl } from "../../support/operator.ts";
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
 import { mkdirSync, rmSync } from "node:fs";
@@ -29,12 +30,14 @@ export class Service {
   replicas: readonly Replica[] = [];
   readonly #machines: NamedMachines;
   readonly #directory: string;
+  readonly #backupUrl: string;
   readonly #secret = randomBytes(32).toString("hex");
 
   /** `directory` contains the project. */
   constructor(machines: NamedMachines, directory: string) {
     this.#machines = machines;
     this.#directory = directory;
+    this.#backupUrl = pathToFileURL(join(directory, "backup")).href;
   }
 
   get running(): Participant[] {
@@ -43,6 +46,12 @@ export class Service {
 
   get client(): EtcdClient {
     return this.replicas[0]?.client ?? assert.fail("no replica is ready");
+  }
+
+  /** The first deployment. */
+  async create(): Promise<void> {
+    await holdfastutl(["init", this.#backupUrl]);
+    await Promise.all([0, 1, 2].map((at) => this.start(at)));
   }
 
   async startNetworkClient(): Promise<Participant> {
@@ -63,7 +72,7 @@ export class Service {
       NODE_ENV: "production",
       PEERS_DNS: "app",
       CLUSTER_SECRET: this.#secret,
-      BACKUP_URL: pathToFileURL(join(this.#directory, "backup")).href,
+      BACKUP_URL: this.#backupUrl,
     };
     const words = [...command, process.execPath, join(this.#directory, "app.mjs")];
     const participant = new Participant(this.#directory, name, words, { cwd, env });

@@ -2,6 +2,7 @@
  * Patroni 4 with a real PostgreSQL. It ignores members whose Raft term is lower than one that it has
  * seen, so a restore must not lower the term.
  */
+import { holdfastutl } from "../../support/operator.ts";
 import { execFile } from "node:child_process";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -64,14 +65,15 @@ async function startPatroni(directory: string, endpoints: readonly string[]): Pr
   };
 }
 
-it("Patroni continues after an automatic restore of the whole cluster", { timeout: 600_000 }, async ({ skip }) => {
+it("Patroni continues after a restore of the whole cluster", { timeout: 600_000 }, async ({ skip }) => {
   if (PATRONI === "" || POSTGRESQL === "") skip("HOLDFAST_PATRONI and HOLDFAST_POSTGRESQL do not name Patroni and PostgreSQL");
   prepareBuild();
   const site = new Site();
   onTestFinished(() => site[Symbol.asyncDispose]());
-  const flags = ["--backup-url", site.url, "--backup-restore", "auto"];
+  const flags = ["--backup-url", site.url];
   const cluster = new ProcessCluster({ kind: holdfastKind(SERVER), size: 3, portBase: await freePorts(6), flags });
   onTestFinished(() => cluster.close());
+  await holdfastutl(["init", site.url]);
   await cluster.startAll();
   // Each election raises the term past that of a new cluster.
   for (const member of [...cluster.list, ...cluster.list]) await cluster.leadBy(member);
@@ -94,7 +96,13 @@ it("Patroni continues after an automatic restore of the whole cluster", { timeou
   await eventually("the backup is current", async () => (await rangesOf(site.url)).some(({ toRevision }) => toRevision >= revision));
 
   await Promise.all(cluster.list.map((member) => cluster.kill(member)));
-  for (const member of cluster.list) cluster.wipe(member);
+  const initialCluster = cluster.list.map(({ name, spec }) => `${name}=${spec.peerUrl}`).join();
+  for (const member of cluster.list) {
+    cluster.wipe(member);
+    const { name, spec } = member;
+    const own = [`--name=${name}`, `--data-dir=${spec.dataDir}`, `--initial-advertise-peer-urls=${spec.peerUrl}`];
+    await holdfastutl(["backup", "restore", site.url, "--replace", `--initial-cluster=${initialCluster}`, ...own]);
+  }
   await cluster.startAll();
   expect((await client.get("marker"))?.value).toBe("saved");
 

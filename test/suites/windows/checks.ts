@@ -165,6 +165,7 @@ export const CHECKS: Readonly<Record<string, (directory: string) => Promise<void
 
   async "a continuous backup to a directory restores"(directory) {
     const backupUrl = pathToFileURL(join(directory, "backup")).href;
+    await run([UTL, "init", backupUrl]);
     const server = await readyMember({ dataDir: join(directory, "data"), backupUrl });
     await putKeys(server.client, 0, 20);
     const revision = await server.client.revision();

@@ -2,6 +2,8 @@
  * Replicas of examples/service. Each has a client that writes from its start on, ready or not. They
  * are a user's program, so they do not take the flags of `ProcessCluster`.
  */
+import { printedCommand } from "../../../support/printed-command.ts";
+import { holdfastutl } from "../../../support/operator.ts";
 import assert from "node:assert/strict";
 import { randomUUID } from "node:crypto";
 import { mkdirSync } from "node:fs";
@@ -20,6 +22,7 @@ const SERVICE = service("dns");
 /** Times the number of replicas, so that the total load is the same at any scale. */
 const THINK_MS = 50;
 const GRACE_MS = 30_000;
+const UNSHARED_URL = "file:///proc/self/cwd/backup";
 
 export interface Mode {
   readonly failover: boolean;
@@ -74,6 +77,21 @@ export class Deployment {
     return join(this.#directory, `data-${at}`);
   }
 
+  /** Lets a new cluster begin. An unshared backup needs that on each machine. */
+  async init(numbers: readonly number[]): Promise<void> {
+    const url = this.mode.isUnshared === true ? UNSHARED_URL : this.bucket.url;
+    for (const at of numbers) await holdfastutl(["init", url], { cwd: this.#homeOf(at) });
+  }
+
+  /** Waits until the replica prints the recovery command, and runs it. */
+  async recover(at: number): Promise<void> {
+    const printed = (): string[] | false => printedCommand(this.replica(at).child.output(), "recover") ?? false;
+    const words = await until(`app-${at} prints the recovery command`, printed);
+    assert(!this.writes.some(({ replica }) => replica === at), `app-${at} has served without the command`);
+    note(`app-${at} waits for: holdfastutl ${words.join(" ")}`);
+    note(await holdfastutl(words));
+  }
+
   /** Each DNS name has its own secret. */
   async start(numbers: readonly number[], checkout: string = ROOT, dns = "app"): Promise<void> {
     note(`starting ${numbers}`);
@@ -82,7 +100,7 @@ export class Deployment {
     const settings = {
       PEERS_DNS: dns,
       CLUSTER_SECRET: secret,
-      BACKUP_URL: isUnshared ? "file:///proc/self/cwd/backup" : this.bucket.url,
+      BACKUP_URL: isUnshared ? UNSHARED_URL : this.bucket.url,
       FAILOVER: String(failover),
       PAUSE_WITHOUT_BUCKET: String(pauses),
     };
@@ -90,9 +108,7 @@ export class Deployment {
     for (const { at, command, environment, url } of booted) {
       const words = [...command, process.execPath, ...SERVICE.words(checkout, this.machines.peer(at), this.dataOf(at))];
       const env = { ...process.env, ...environment, ...SERVICE.environment(this.dataOf(at)), ...settings };
-      const cwd = join(this.#directory, `home-${at}`);
-      mkdirSync(cwd, { recursive: true });
-      const child = new Program(words, { cwd, env, logFile: join(this.#directory, `app-${at}.log`) });
+      const child = new Program(words, { cwd: this.#homeOf(at), env, logFile: join(this.#directory, `app-${at}.log`) });
       void child.ended.then(() => assert(this.#replicas.get(at)?.child !== child, `app-${at} has ended by itself`));
       const endpoint = new Endpoint(new URL(url).hostname, [secret]);
       this.#replicas.set(at, { child, endpoint, drained: sleep(0).then(() => this.#write(at, endpoint)) });
@@ -184,6 +200,12 @@ export class Deployment {
     const lostMs = recent.filter(isLost).map(({ acknowledgedMs }) => acknowledgedMs);
     const span = (((lostMs.at(-1) ?? 0) - (lostMs[0] ?? 0)) / 1000).toFixed(1);
     note(`${step}: outage ${outage} s, lost ${lostMs.length} of ${recent.length} acknowledged writes, which span ${span} s`);
+  }
+
+  #homeOf(at: number): string {
+    const home = join(this.#directory, `home-${at}`);
+    mkdirSync(home, { recursive: true });
+    return home;
   }
 
   async #header(at: number): Promise<Record<string, string>> {

@@ -11,6 +11,7 @@ const [name = "", directory = "", released = ""] = process.argv.slice(2);
 const { needsRelease, generation = 2, run, ...mode } = SCENARIOS[name] ?? assert.fail(`there is no scenario ${name}`);
 const app = new Deployment(await namedMachines(directory), await startBucket(directory), directory, mode);
 const hasRecord = mode.isUnshared !== true;
+if (!needsRelease) await app.init([0, 1, 2]);
 await app.deploy([0, 1, 2], needsRelease ? released : undefined);
 if (!needsRelease && hasRecord) await app.untilRecorded({ size: 3, failover: mode.failover && mode.pauses !== false });
 await app.check("deployed");

@@ -41,11 +41,13 @@ async function oneAfterAnother(app: Deployment): Promise<void> {
   for (const at of [3, 4]) await until(`app-${at} waits`, () => /quorum|not confirmed/.test(app.replica(at).child.output()));
   await app.crash([2], []);
   await app.start([5]);
+  await app.recover(5);
 }
 
 async function deadAddress(app: Deployment): Promise<void> {
   await app.crash(OLD, [], 1);
   await app.start(NEW);
+  await app.recover(3);
 }
 
 /** Without a handler, SIGTERM has the effect of SIGKILL. */
@@ -66,6 +68,7 @@ async function badRelease(app: Deployment): Promise<void> {
 async function oldVolumes(app: Deployment): Promise<void> {
   await app.crash(OLD, []);
   await app.start(NEW);
+  await app.recover(3);
   await app.check("restored");
   await app.deploy(OLD);
   for (const at of OLD) assert.match(readdirSync(join(app.dataOf(at), "member")).join(), /kept-/, `app-${at} has deleted its old data`);
@@ -77,7 +80,9 @@ async function staging(app: Deployment): Promise<void> {
   await app.start(numbers, ROOT, "staging");
   await until("staging waits", () => numbers.some((at) => app.replica(at).child.output().includes("belongs to another service")));
   await app.crash(OLD, []);
-  await app.deploy(NEW);
+  await app.start(NEW);
+  await app.recover(3);
+  await app.untilServing(NEW);
   await app.stop(numbers);
   const hasData = (at: number): boolean =>
     readdirSync(app.dataOf(at), { recursive: true, withFileTypes: true }).some(
@@ -91,6 +96,7 @@ async function bucketOutage(app: Deployment): Promise<void> {
   const served = app.untilServing(OLD).then(() => sleep(2000));
   await Promise.all([app.bucket.failDuring(() => served.then(() => sleep(10_000))), served.then(() => app.stop(OLD))]);
   await app.start(NEW);
+  await app.recover(3);
 }
 
 /** From a release and back to it, on volumes, with a failover after each deploy. */

@@ -2,6 +2,8 @@
  * An orchestrator for real processes. Like Kubernetes, it acts only on readiness and on exits. It
  * runs a user's program, which does not take the flags of `ProcessCluster`.
  */
+import { ROOT } from "../../../support/built.ts";
+import { holdfastutl } from "../../../support/operator.ts";
 import assert from "node:assert/strict";
 import { rm } from "node:fs/promises";
 import { join } from "node:path";
@@ -55,6 +57,9 @@ export class Fleet {
 
   /** Starts replicas with new names and empty disks. */
   async add(checkout: string, count = 1): Promise<void> {
+    const { BACKUP_URL: place = `--data-dir=${this.#dataOf(0)}` } = this.#program.environment(this.#dataOf(0));
+    // The last release needs no command.
+    if (this.#unused === 0 && checkout === ROOT) await holdfastutl(["init", place]);
     await Promise.all(Array.from({ length: count }, () => this.start(checkout, this.#unused++)));
   }
 

@@ -1,5 +1,6 @@
 /** The programs that are deployed, and the requests of their users. */
-import { join } from "node:path";
+import { dirname, join } from "node:path";
+import { pathToFileURL } from "node:url";
 import { type Endpoint, ROOT_USER } from "./endpoint.ts";
 
 export interface Program {
@@ -13,12 +14,15 @@ export interface Program {
 
 const hosts = (count: number): string[] => Array.from({ length: count }, (_, at) => `app-${at}.app`);
 
-/** examples/service, with a DNS name or with a list of that many peers. */
+/** examples/service, with a DNS name and ephemeral disks, or with a list of that many peers. */
 export function service(peers: "dns" | number): Program {
-  const discovery = peers === "dns" ? { PEERS_DNS: "app" } : { PEERS: hosts(peers).join() };
+  const discovery = (dataDirectory: string): Record<string, string> =>
+    peers === "dns"
+      ? { PEERS_DNS: "app", EPHEMERAL: "true", BACKUP_URL: pathToFileURL(join(dirname(dataDirectory), "backup")).href }
+      : { PEERS: hosts(peers).join() };
   return {
     words: (checkout) => [join(checkout, "examples/service/service.js")],
-    environment: (dataDirectory) => ({ ...discovery, DATA: dataDirectory, CRON: "* * * * * *", LOG_LEVEL: "info" }),
+    environment: (dataDirectory) => ({ ...discovery(dataDirectory), DATA: dataDirectory, CRON: "* * * * * *", LOG_LEVEL: "info" }),
     isReady: (endpoint) => endpoint.app("GET", "/holdfast/health").then(() => true),
     requests: [
       (endpoint, name) => endpoint.app("PUT", `/flags/${name}`, true).then(() => `flags/${name}`),
