@@ -58,12 +58,12 @@ export const EXPLORER_MUTANTS: readonly Mutant[] = [
   },
   {
     name: "handover-shrinks-against-setting",
-    breaks: "with shrinkOnClose: false, only leaving lowers the number of voters",
+    breaks: "with ephemeral: false, only leaving lowers the number of voters",
     edits: [{ file: VOTES, from: " && (isEven || !keeps)", to: "" }],
   },
   {
     name: "handover-keeps-without-spare",
-    breaks: "with shrinkOnClose: false, a closing voter waits for a learner that can take its vote",
+    breaks: "with ephemeral: false, a closing voter waits for a learner that can take its vote",
     edits: [{ file: VOTES, from: "member.isOverdue && !mayWait", to: "member.isOverdue" }],
   },
   {
@@ -78,7 +78,7 @@ export const EXPLORER_MUTANTS: readonly Mutant[] = [
   },
   {
     name: "handover-overlooks-lost-spare",
-    breaks: "with shrinkOnClose: false, a closing voter waits for a learner that may reconnect",
+    breaks: "with ephemeral: false, a closing voter waits for a learner that may reconnect",
     edits: [{ file: VOTES, from: "lost.some(({ isLearner }) => isLearner)", to: "false" }],
   },
   {

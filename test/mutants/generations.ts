@@ -6,6 +6,7 @@ import type { Mutant } from "./mutant.ts";
 
 const GENERATION = "src/add-ons/recovery/protocol/generation.ts";
 const HEARTBEAT = "src/add-ons/recovery/protocol/heartbeat-step.ts";
+const OWNER = "src/add-ons/recovery/owner/owner-step.ts";
 const RECOVERY = "src/add-ons/recovery/protocol/recovery-step.ts";
 
 export const GENERATIONS_MUTANTS: readonly Mutant[] = [
@@ -20,9 +21,14 @@ export const GENERATIONS_MUTANTS: readonly Mutant[] = [
     edits: [{ file: HEARTBEAT, from: "Math.max(leaseMs, record.leaseMs - staleMs)", to: "leaseMs" }],
   },
   {
-    name: "generations-takes-live-record",
-    breaks: "an unrelated cluster takes over only a stale record",
-    edits: [{ file: HEARTBEAT, from: "staleMs < record.leaseMs", to: "false" }],
+    name: "generations-takes-unrelated-record",
+    breaks: "an unrelated cluster never takes the record",
+    edits: [{ file: OWNER, from: "!isReplacement(store, surroundings)", to: "false" }],
+  },
+  {
+    name: "generations-restores-on-silence",
+    breaks: "without failover, a restore needs an operator's word",
+    edits: [{ file: RECOVERY, from: "!isOnOffer(record, policy.ephemeral)", to: "false" }],
   },
   {
     name: "generations-claims-early",

@@ -11,13 +11,13 @@ const LOST_VOTER: Node = { ...APPLICANT, role: "voter", link: "lost" };
 const DOWN_VOTER: Node = { ...LOST_VOTER, link: "down" };
 const LOST_LEARNER: Node = { ...LOST_VOTER, role: "learner" };
 
-function whyLeaderWaits(others: readonly Node[], { shrinkOnClose }: { shrinkOnClose: boolean }): string | undefined {
-  const observation = observe({ nodes: [CLOSING, ...others], leader: 0, budget: {} }, shrinkOnClose ? [] : [0]);
+function whyLeaderWaits(others: readonly Node[], { ephemeral }: { ephemeral: boolean }): string | undefined {
+  const observation = observe({ nodes: [CLOSING, ...others], leader: 0, budget: {} }, ephemeral ? [] : [0]);
   return whyNeeded(observation.members[0] as ObservedMember, observation, POLICY);
 }
 
 it("a closing leader waits for a disconnected voter that could keep serving alone", () => {
-  expect(whyLeaderWaits([LOST_VOTER], { shrinkOnClose: true })).toContain("may still be running");
+  expect(whyLeaderWaits([LOST_VOTER], { ephemeral: true })).toContain("may still be running");
 });
 
 it.each([
@@ -26,20 +26,20 @@ it.each([
   ["includes a closing voter without consent", [DOWN_VOTER, { ...CLOSING, link: "lost" } as const]],
   ["is three of five", [RELEASED, DOWN_VOTER, LOST_VOTER, LOST_VOTER]],
 ])("a closing leader waits for a majority that %s", (_, others) => {
-  for (const shrinkOnClose of [true, false]) expect(whyLeaderWaits(others, { shrinkOnClose })).toMatch(/another leader/);
+  for (const ephemeral of [true, false]) expect(whyLeaderWaits(others, { ephemeral })).toMatch(/another leader/);
 });
 
 it.each([
   ["it has released the others", [RELEASED, RELEASED]],
   ["only half of the voters are unreachable", [RELEASED, DOWN_VOTER, DOWN_VOTER]],
 ])("a closing leader stops if %s", (_, others) => {
-  for (const shrinkOnClose of [true, false]) expect(whyLeaderWaits(others, { shrinkOnClose })).toBeUndefined();
+  for (const ephemeral of [true, false]) expect(whyLeaderWaits(others, { ephemeral })).toBeUndefined();
 });
 
 // If it waited, it would step down, and close without recording its last upload.
 it.each([
   ["voter", [RELEASED, LOST_VOTER]],
   ["learner", [RELEASED, RELEASED, LOST_LEARNER]],
-])("with shrinkOnClose: false, the last voter does not wait for a disconnected %s", (_, others) => {
-  expect(whyLeaderWaits(others, { shrinkOnClose: false })).toBeUndefined();
+])("with ephemeral: false, the last voter does not wait for a disconnected %s", (_, others) => {
+  expect(whyLeaderWaits(others, { ephemeral: false })).toBeUndefined();
 });

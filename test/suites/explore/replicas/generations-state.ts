@@ -16,7 +16,7 @@ export const LOGS = [
 ] as { term: Term; index: LogIndex }[];
 
 export interface GenerationsBounds {
-  readonly mode: "auto" | "failover";
+  readonly mode: "manual" | "failover";
   /** One with a `log` is a voter of cluster 0, or of the unrelated cluster 1. */
   readonly machines: readonly (Partial<Pick<Replica, "process" | "log" | "lacksBucket" | "isCutOff" | "closedEarly">> & {
     readonly lease?: number;
@@ -113,7 +113,7 @@ export function hasQuorum(state: State, member: Replica): boolean {
 }
 
 export function servingIn(state: State, { mode }: GenerationsBounds): Replica[] {
-  return state.replicas.filter((one) => (mode === "auto" || one.leaseLeft > 0) && hasQuorum(state, one));
+  return state.replicas.filter((one) => (mode === "manual" || one.leaseLeft > 0) && hasQuorum(state, one));
 }
 
 /** The record's holder, or the latest of its successors that one of `heard` knows of. */
@@ -127,6 +127,8 @@ export function breachOfWrite(state: State, { record, ancestors }: Write): strin
   if (state.fenced.includes(clusterOf(record))) return "a replaced cluster writes the record";
   // After the loss of a record, its holder may be a cluster that was already replaced.
   const isRepair = ancestors === undefined && descends(state, clusterOf(record), clusterOf(state.record));
+  const isHolder = state.record === undefined || clusterOf(record) === clusterOf(state.record);
+  if (ancestors === undefined && !isRepair && !isHolder) return "an unrelated cluster takes the record";
   return state.wasHealthy && !isRepair && clusterOf(record) !== clusterOf(state.record) ? "a healthy cluster loses the record" : undefined;
 }
 
@@ -141,8 +143,9 @@ export function breachOfClaim(state: State, bounds: GenerationsBounds, heard: re
   const survivors = heard.filter((one) => one.generation !== undefined);
   if (heard.some((one) => hasQuorum(state, one) || one.claim !== undefined)) return "a recovery ignores a quorum or a founder";
   if (state.replicas.some((one) => one.process === "starting")) return "a recovery ignores a starting process";
-  if (bounds.mode === "auto" || survivors.length === 0) {
+  if (bounds.mode === "manual" || survivors.length === 0) {
     if (survivors.some((one) => clusterOf(one) === latestCluster(state, heard))) return "a restore replaces a survivor's cluster";
+    if (bounds.mode === "manual" && state.record!.offer === undefined) return "a restore lacks proof";
     if (bounds.bootstrap === false || 2 * heard.length <= state.record!.size) return "a restore lacks bootstrap or a majority";
   }
   const isCovered = ({ cluster, log }: Source): boolean =>

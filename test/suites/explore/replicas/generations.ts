@@ -4,6 +4,7 @@
  * Time passes in ticks, and a quorum sends one heartbeat per tick. A tick waits for all steps of
  * the protocol, unless a fault delays them. A repair may come at any time, or never.
  */
+import { ownerStep } from "../../../../src/add-ons/recovery/owner/owner-step.ts";
 import { type Generation, latestOf, nextGeneration } from "../../../../src/add-ons/recovery/protocol/generation.ts";
 import { heartbeatStep } from "../../../../src/add-ons/recovery/protocol/heartbeat-step.ts";
 import type { ClusterRecord } from "../../../../src/add-ons/recovery/protocol/record.ts";
@@ -80,6 +81,7 @@ export class Generations implements Model<State> {
     // Heartbeats never end, so the check of liveness stops the clock in a finished state.
     else steps.push({ label: "time passes", next: tick(state, this.#staleMax, true), isFair: this.whyUnfinished(state) !== undefined });
     for (const write of state.late) steps.push({ ...swap(state, write), isFair: false });
+    steps.push(...this.#offer(state));
     const lose = (record?: ClusterRecord): State => ({ ...withRecord(state, record), fenced: [], wasHealthy: false, wasRecordLost: true });
     const { record, backup } = this.initial;
     steps.push(...this.#fault(state, "deletion", () => fair("the record is deleted", lose())));
@@ -99,8 +101,18 @@ export class Generations implements Model<State> {
     const surviving = running.map(clusterOf).filter((id) => id >= 0);
     if (surviving.some((id) => id !== current && !descends(state, current, id))) return undefined;
     if (this.#failover && surviving.length > 0) return "the survivors never fail over";
-    const mayRestore = this.#bounds.bootstrap !== false && !surviving.includes(current) && 2 * running.length > record.size;
+    const hasProof = this.#failover || record.offer !== undefined;
+    const mayRestore = hasProof && this.#bounds.bootstrap !== false && !surviving.includes(current) && 2 * running.length > record.size;
     return mayRestore ? "the replicas never restore" : undefined;
+  }
+
+  /** `holdfastutl recover URL`, which has seen the lease end. */
+  #offer(state: State): Step[] {
+    const { record, replicas } = state;
+    if (this.#failover || record === undefined || record.offer !== undefined) return [];
+    if (!replicas.some(({ stale = 0 }) => stale * TICK_MS >= record.leaseMs)) return [];
+    const next = withRecord(state, { ...record, offer: "heir", isReleased: true });
+    return [{ label: "an operator offers the record", next, isFair: false }];
   }
 
   *#protocol(state: State, replica: Replica): Iterable<Step> {
@@ -137,13 +149,17 @@ export class Generations implements Model<State> {
     const quorum = quorumOf(state, replica);
     if (state.renewed.includes(clusterOf(replica)) || quorum.some((one) => one.write !== undefined)) return;
     const facts = { own: replica.generation!, leaseMs: this.#leaseMs(at), record, staleMs: stale * TICK_MS };
-    const step = heartbeatStep({ ...facts, foreign: undefined, mayFollow: clusterOf(replica) > clusterOf(record) });
+    const step = heartbeatStep(facts);
     if (step.outcome === "write") {
       const write = this.#write(step.generation, step.leaseMs, quorum.length);
       return yield fair(`${at} sends a heartbeat for ${step.leaseMs} ms`, change(state, replica, { stale, write }));
     }
     if (step.outcome === "superseded")
       return yield fair(`${at} is superseded`, change(state, replica, { successor: record?.generation, leaseLeft: 0, stale }));
+    if (takesRecord(facts.own, record, facts.staleMs)) {
+      const leaseMs = Math.max(facts.leaseMs, (record?.leaseMs ?? 0) - facts.staleMs);
+      return yield fair(`${at} takes the record`, change(state, replica, { stale, write: this.#write(facts.own, leaseMs, quorum.length) }));
+    }
     const breach = breachOfComparison(state, replica, [record?.generation]);
     if (replica.stale === undefined) yield fair(`${at} waits for the record`, change(state, replica, { stale }), breach);
   }
@@ -155,7 +171,14 @@ export class Generations implements Model<State> {
     const doubt = replicas.find((one) => one.process === "starting")?.process;
     const survey = { replicas: heard.map((one) => statusOf(state, one)), silent, doubt };
     const { bootstrap = true } = this.#bounds;
-    const policy = { failover: this.#failover, bootstrap, expect: replicas.length, volumeTimeoutMs: VOLUME_TIMEOUT * TICK_MS, command: "" };
+    const policy = {
+      failover: this.#failover,
+      bootstrap,
+      ephemeral: false,
+      expect: replicas.length,
+      volumeTimeoutMs: VOLUME_TIMEOUT * TICK_MS,
+      command: "",
+    };
     if (whyNotRecover(record, replica.stale! * TICK_MS, survey, policy) !== undefined) return undefined;
     const current = currentGeneration(record.generation, survey);
     const survivor = newestSurvivor(current, survey, { cluster: String(backup.cluster), ...LOGS[backup.log]! });
@@ -225,6 +248,13 @@ export class Generations implements Model<State> {
   #record(generation: Generation, leaseMs: number, size: number): ClusterRecord {
     return { generation, leaseMs, size, failover: this.#failover } as ClusterRecord;
   }
+}
+
+/** The model has no timelines, so only the record and the store can prove anything. */
+function takesRecord({ cluster, replaces }: Generation, record: ClusterRecord | undefined, staleMs: number): boolean {
+  const store = { name: cluster, history: cluster, formerName: undefined, replaces, replacedTimeline: undefined };
+  const surroundings = { timelines: [], earlier: undefined, wasAccepted: true, mayBeUnmounted: false };
+  return ownerStep({ store, record, staleMs, ephemeral: false, isStarting: false, surroundings }) === "take";
 }
 
 function fair(label: string, next: State, breach?: string): Step {

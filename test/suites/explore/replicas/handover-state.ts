@@ -71,7 +71,7 @@ export function codeOf(node: Node): number {
   return code;
 }
 
-/** `keeping` has the positions of the members with `shrinkOnClose: false`. */
+/** `keeping` has the positions of the members with `ephemeral: false`. */
 export function observe({ nodes, leader = 0 }: State, keeping: readonly number[]): Observation {
   const where = (matches: (node: Node) => boolean): ObservedMember[] =>
     nodes.flatMap((node, at) => (matches(node) ? observeNode(node, at, at === leader, keeping.includes(at)) : []));

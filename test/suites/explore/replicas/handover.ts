@@ -7,7 +7,7 @@
  * - The leader's steps end. By then each closing replica has stopped, each new one is ready, and
  *   three members vote if that many run. Only leaving voters may still wait for a stopped member.
  *
- * With `shrinkOnClose: false`, a closing replica may end the quorum. Instead, the number of voters
+ * With `ephemeral: false`, a closing replica may end the quorum. Instead, the number of voters
  * stays until one leaves, and a replica ends the quorum only if no ready learner could take its vote.
  *
  * A membership change is one step here. The Raft explorer covers its parts.
@@ -33,7 +33,7 @@ export interface HandoverBounds {
   /** One letter each: `v` votes, `l` is a learner, `o` votes and is no replica. The first leads. */
   readonly members: string;
   readonly maxVoters?: number;
-  /** The positions of the members with `shrinkOnClose: false`. Each quorum must have one. */
+  /** The positions of the members with `ephemeral: false`. Each quorum must have one. */
   readonly keeping?: readonly number[];
   readonly budget: Budget;
 }
@@ -110,7 +110,7 @@ export class Handover implements Model<State> {
       : undefined;
   }
 
-  /** Without `shrinkOnClose: false`, a new leader cannot know that a stopped member has a volume. */
+  /** Without `ephemeral: false`, a new leader cannot know that a stopped member has a volume. */
   #returns(node: Node): boolean {
     if (!isMember(node)) return false;
     return node.isRunning ? node.intent === "close" : node.report === "close" || (this.#keeping.length > 0 && node.report !== "leave");

@@ -9,7 +9,7 @@ import { hasLeader, type InSyncBounds, LOSS_BOUND, PROMISE, type Replica, type S
 
 const TICK_MS = PROMISE_MS / PROMISE;
 const GENERATION = { number: 1, cluster: "0", replaces: [] };
-const RECOVERY = { failover: true, bootstrap: true, expect: 3, volumeTimeoutMs: VOLUME_TIMEOUT * TICK_MS, command: "" };
+const RECOVERY = { failover: true, bootstrap: true, ephemeral: false, expect: 3, volumeTimeoutMs: VOLUME_TIMEOUT * TICK_MS, command: "" };
 const VOTES = { autopilot: true, deadAfterMs: 30_000, stableAfterMs: 0, minVoters: 3, maxVoters: 3, maxLearners: 1 };
 
 const membersOf = ({ replicas }: State): Replica[] => replicas.filter(({ role }) => role !== "removed");
