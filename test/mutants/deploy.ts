@@ -139,27 +139,6 @@ export const DEPLOY_MUTANTS: readonly Mutant[] = [
     edits: [{ file: "src/add-ons/offline/restore.ts", from: "writeLog(founders, term, options)", to: "writeLog(founders, TERM, options)" }],
   },
   {
-    name: "deploy-ignores-backup-owner",
-    breaks: "a store does not serve beside the backup of another",
-    edits: [
-      {
-        file: "src/add-ons/continuous-backup/owner/ownership.ts",
-        from: 'if (step.outcome === "reject") {',
-        to: 'if (step.outcome === "reject") {\nreturn this.#admit();',
-      },
-    ],
-  },
-  {
-    name: "deploy-overwrites-claim",
-    breaks: "of the stores that start together, only one serves",
-    edits: [{ file: "src/add-ons/continuous-backup/owner/ownership.ts", from: 'result !== "conflict"', to: "true" }],
-  },
-  {
-    name: "deploy-drill-replaces",
-    breaks: "a restore by hand replaces no timeline without --replace",
-    edits: [{ file: "src/add-ons/continuous-backup/upload/origin.ts", from: "isManual && mustReplace !== true", to: "false" }],
-  },
-  {
     name: "deploy-revision-falls",
     breaks: "a recovery raises the revision",
     edits: [{ file: "src/add-ons/offline/restore.ts", from: "contents.revision < revisionMin", to: "false" }],

@@ -7,6 +7,7 @@ import { CONTINUOUS_BACKUP_MUTANTS } from "./continuous-backup.ts";
 import { DEPLOY_MUTANTS } from "./deploy.ts";
 import { ENCODED_RANGE_MUTANTS } from "./encoded-range.ts";
 import { EXPLORER_MUTANTS } from "./explorer.ts";
+import { FOUNDING_MUTANTS } from "./founding.ts";
 import { GENERATIONS_MUTANTS } from "./generations.ts";
 import { HISTORY_IDENTITY_MUTANTS } from "./history-identity.ts";
 import { IN_SYNC_MUTANTS } from "./in-sync.ts";
@@ -61,6 +62,7 @@ const GROUPS: readonly MutantGroup[] = [
   { mutants: HISTORY_IDENTITY_MUTANTS, file: "test/mutants/history-identity.ts" },
   { mutants: CONTINUOUS_BACKUP_MUTANTS, file: "test/mutants/continuous-backup.ts" },
   { mutants: AUTOPILOT_MUTANTS.map(unasserted), file: "test/mutants/autopilot.ts" },
+  { mutants: FOUNDING_MUTANTS.map(unasserted), file: "test/mutants/founding.ts" },
   { mutants: DEPLOY_MUTANTS.map(unasserted), file: "test/mutants/deploy.ts" },
   { mutants: MIGRATION_MUTANTS, file: "test/mutants/migration.ts" },
   { mutants: LOCK_MUTANTS, file: "test/mutants/locks.ts" },

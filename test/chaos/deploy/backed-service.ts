@@ -1,13 +1,12 @@
 /** A service with a cluster record, under constant requests, with the tools that disasters need. */
 
 import type { ClusterRecord } from "../../../src/add-ons/recovery/protocol/record.ts";
-import { type RecoveryWish, recover } from "../../../src/add-ons/recovery/tools/recover.ts";
 import { EtcdError } from "../../../src/base/errors.ts";
 import type { EtcdClient } from "../../../src/client/index.ts";
 import { FaultyBucket } from "../sim/faulty-bucket.ts";
-import { DATA } from "../sim/machine.ts";
 import { GenerationChecks } from "./checks/generations.ts";
 import { checkLoss } from "./checks/loss.ts";
+import { recoverAtUrl, runPrinted } from "./operator.ts";
 import type { Pod, PodOptions } from "./pod.ts";
 import type { Service } from "./service.ts";
 import type { Container, Host } from "./system/container.ts";
@@ -33,6 +32,8 @@ export class BackedService {
   losesResponses = true;
   /** When a partition, a pause or a DNS record last changed. */
   changedMs = 0;
+  /** In this disaster, an operator has ordered a recovery, or ephemeral replicas have stopped cleanly. */
+  hasProof = false;
   /** Called with the pod whose claim has just taken effect. */
   onClaim: ((pod: Pod) => void) | undefined;
   readonly #servedMs = new WeakMap<Host, number>();
@@ -73,7 +74,7 @@ export class BackedService {
     for (const endMs = this.world.now + durationMs; this.world.now < endMs; await this.world.sleep(1000)) {
       const pod = this.world.dice.pick(pods);
       const fail = (error: unknown): void => this.world.violate(check, `${pod.name} fails while ${circumstance}: ${error}`);
-      await this.runIn(pod, () => this.write(pod.replica?.client as EtcdClient, pod).catch(fail));
+      await pod.run(() => this.write(pod.replica?.client as EtcdClient, pod).catch(fail));
     }
   }
 
@@ -103,6 +104,7 @@ export class BackedService {
       checkLoss(this.world, service.pods, judge(kvs.map(({ key }) => key)));
       for (const pod of service.pods) pod.warnings.length = 0;
     });
+    this.hasProof = false;
     await this.untilArchived();
     await this.until("the record is not up to date", () => {
       const { size, failover } = this.record;
@@ -121,29 +123,25 @@ export class BackedService {
     return revision;
   }
 
-  /** Runs `holdfastutl recover` in the pod. */
-  runCommand(pod: Pod, from: RecoveryWish["from"]): Promise<void> {
-    this.world.count("recovery commands");
-    const onProgress = (text: string): void => this.world.trace(pod.name, `== recover: ${text}`);
-    const confirm = async (lines: readonly string[]): Promise<boolean> => lines.map(onProgress).length > 0;
-    const options = {
-      dataDirectory: DATA,
-      wish: { from, withoutBackup: false },
-      waitMs: 90_000,
-      disk: pod.volume.disk,
-      onProgress,
-      confirm,
-    };
-    return this.runIn(pod, ({ clock, random }) => recover({ ...options, clock, random }));
+  /** Runs the recovery command that a waiting replica prints. */
+  recover(): Promise<void> {
+    this.hasProof = true;
+    return runPrinted(this.world, this.service.pods, "recover");
+  }
+
+  /** Runs the form of that command which needs no replica. */
+  recoverAtUrl(): Promise<void> {
+    this.hasProof = true;
+    return recoverAtUrl(this.world, this.service.config.backupUrl ?? "");
   }
 
   call(work: (client: EtcdClient) => Promise<unknown>): Promise<void> {
     const pod = this.world.dice.pick(this.service.pods);
-    return this.runIn(pod, () => work(pod.replica?.client as EtcdClient));
+    return pod.run(() => work(pod.replica?.client as EtcdClient));
   }
 
   until(problem: string, isDone: () => boolean): Promise<void> {
-    return this.world.until(isDone, () => [problem, ...this.service.pods.map((pod) => pod.describe())].join("\n  "));
+    return this.service.until(problem, isDone);
   }
 
   /** One checked write, from inside the pod. */
@@ -167,15 +165,6 @@ export class BackedService {
     this.checks.onArchived(server);
   }
 
-  async runIn({ container, name }: Pod, work: (container: Container) => Promise<unknown>): Promise<void> {
-    let isDone = false;
-    container?.spawn(async () => {
-      await work(container);
-      isDone = true;
-    });
-    await this.until(`a call in ${name} has no result`, () => isDone);
-  }
-
   async #sendRequests(client: EtcdClient, container: Container): Promise<void> {
     const { dice } = this.world;
     const read = async (): Promise<void> => {
@@ -194,8 +183,10 @@ export class BackedService {
   #onRecord(text: string, previous: string | undefined): boolean {
     const { world, service } = this;
     const { generation, peerUrls } = JSON.parse(text);
-    const isClaim = !generation.cluster.includes("-") && previous?.includes(generation.cluster) !== true;
+    // `init` writes a record without a generation.
+    const isClaim = generation?.cluster.includes("-") === false && previous?.includes(generation.cluster) !== true;
     if (!isClaim) return this.losesResponses && this.bucket.latencyMs === 0 && world.dice.percent(3);
+    if (!this.hasFailover && !this.hasProof) world.violate("D30", "a replica has claimed a generation without proof");
     const claimant = service.pods.find(({ name, address }) => [address, `${name}.${service.name}`].includes(new URL(peerUrls[0]).hostname));
     const isReached = ({ partition, container }: Pod): boolean =>
       partition === claimant?.partition && Math.max(this.changedMs, container?.blockedUntil ?? 0) < world.now - SURVEYS_MS;

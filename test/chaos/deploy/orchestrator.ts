@@ -4,10 +4,11 @@ import type { JoinConfig } from "../../../src/embed/start.ts";
 import { backupOwner } from "./scenarios/backup-owner.ts";
 import { totalLoss } from "./scenarios/disaster.ts";
 import { crashDuringUpdate, crashLoop, loseVolumes, partition, reschedule } from "./scenarios/faults.ts";
-import { automaticRestore, failover, shortLease } from "./scenarios/generations.ts";
+import { failover, manualRecovery, shortLease } from "./scenarios/generations.ts";
 import { blueGreen, dnsOutage, evict, rollback, rollingUpdate, scale, stopAll } from "./scenarios/graceful.ts";
 import { forcedMinority, forgottenCluster, founding, neighbour, partialDns, restoreEach, wipedFounder } from "./scenarios/identity.ts";
 import { blockingJobs, changingCron, drainingJobs, fullQuota, poisonJob } from "./scenarios/jobs.ts";
+import { lastingDisks } from "./scenarios/lasting-disks.ts";
 import { slowRecovery } from "./scenarios/slow-recovery.ts";
 import { keptVoters } from "./scenarios/volumes.ts";
 import { Service } from "./service.ts";
@@ -37,6 +38,7 @@ const SCENARIOS = {
   "dns-outage": { weight: 2, run: dnsOutage, fits: hasAtLeast(3) },
   "stop-all": { weight: 10, run: stopAll, fits: hasVolumes },
   "kept-voters": { weight: 2, run: keptVoters },
+  "lasting-disks": { weight: 1, run: lastingDisks },
   "crash-loop": { weight: 10, run: crashLoop },
   "crash-during-update": { weight: 6, run: crashDuringUpdate, fits: hasAtLeast(2) },
   "lose-volumes": { weight: 10, run: loseVolumes, fits: hasAtLeast(3) },
@@ -54,7 +56,7 @@ const SCENARIOS = {
   failover: { weight: 1, run: failover },
   // Runs only with `--only`.
   "short-lease": { weight: 0, run: shortLease },
-  "automatic-restore": { weight: 1, run: automaticRestore },
+  "manual-recovery": { weight: 1, run: manualRecovery },
   "slow-recovery": { weight: 1, run: slowRecovery },
   "blocking-jobs": { weight: 1, run: blockingJobs },
   "poison-job": { weight: 1, run: poisonJob },

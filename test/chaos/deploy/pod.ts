@@ -1,7 +1,9 @@
 /**
  * One replica as the orchestrator sees it: a name, an address, a volume and at most one container.
  */
-import { joinCluster, type Replica } from "../../../src/embed/start.ts";
+
+import { type JoinConfig, joinCluster, type Replica } from "../../../src/embed/start.ts";
+import type { FaultyBucket } from "../sim/faulty-bucket.ts";
 import { DATA } from "../sim/machine.ts";
 import { Application } from "./application.ts";
 import { untilKilled } from "./probes.ts";
@@ -37,6 +39,10 @@ export class Pod implements Host {
   visibleAddresses: readonly string[] | undefined;
   /** False: the container runs the member, but no application. */
   servesUsers = true;
+  /** True: `joinCluster` may reject, and `rejection` then has the message. */
+  mayBeRejected = false;
+  rejection: string | undefined;
+  bucket: FaultyBucket | undefined;
   readonly #service: Service;
   readonly #withdrawName: () => void;
   readonly #withdrawFromService: () => void;
@@ -79,22 +85,23 @@ export class Pod implements Host {
 
   start(): this {
     const running: Running = { container: new Container(this.#service.world, this), sigterm: new AbortController() };
+    const { config } = this.#service;
     this.#running = running;
     this.#trace(`starts at ${this.address}`);
-    running.container.spawn(() => this.#main(running));
+    running.container.spawn(() => this.#main(running, config));
     running.container.spawn(() => this.#probe(running));
     return this;
   }
 
-  /** Runs an operator's tool on the volume, while the replica is down. */
-  async runTool(tool: (container: Container) => Promise<unknown>): Promise<void> {
-    const { world } = this.#service;
-    const container = new Container(world, this);
-    container.spawn(() => tool(container).then(() => container.after(0, () => container.end("kill"))));
-    await world.until(
-      () => container.dead,
-      () => `the tool on ${this.name} has not finished`,
-    );
+  /** Runs `work` in the container, and waits for it. */
+  async run(work: (container: Container) => Promise<unknown>): Promise<void> {
+    const { container } = this;
+    let isDone = false;
+    container?.spawn(async () => {
+      await work(container);
+      isDone = true;
+    });
+    await this.#service.until(`a call in ${this.name} has no result`, () => isDone);
   }
 
   /** Serves for another `drainMs`, shuts down gracefully, and deletes the pod. */
@@ -136,7 +143,7 @@ export class Pod implements Host {
     this.#service.forget(this);
   }
 
-  async #main(running: Running): Promise<void> {
+  async #main(running: Running, settings: JoinConfig): Promise<void> {
     const {
       container,
       sigterm: { signal },
@@ -152,7 +159,7 @@ export class Pod implements Host {
       if (code === "HOLDFAST_TWO_CLUSTERS" && !service.isForked) service.world.violate("D1", `${this.name} warns that ${text}`);
     };
     try {
-      const config = { ...service.config, dataDir: DATA, listenMetricsUrls: METRICS_URL, logger: container.logger };
+      const config = { ...settings, dataDir: DATA, listenMetricsUrls: METRICS_URL, logger: container.logger };
       const replica = await joinCluster(config, { signal, onStatus, onWarning });
       this.#trace(`is ready as ${replica.id} in cluster ${replica.clusterId}`);
       const workers = service.program?.(replica.client, container);
@@ -166,7 +173,8 @@ export class Pod implements Host {
       this.#trace("closes its replica");
       await replica.close();
     } catch (error) {
-      const isExpected = error === signal.reason || (service.isForked && String(error).includes("data is unchanged"));
+      if (this.mayBeRejected) this.rejection = String(error);
+      const isExpected = this.mayBeRejected || error === signal.reason || (service.isForked && String(error).includes("data is unchanged"));
       if (!isExpected) service.world.violate("D7", `${this.name} failed: ${(error as Error).stack}`);
     }
     container.after(0, () => this.kill("kill"));

@@ -2,12 +2,14 @@
  * A service: its configuration, its pods, the requests of its users, and the checks of their
  * results.
  */
+
 import type { Worker } from "../../../src/client/concurrency/index.ts";
 import type { EtcdClient } from "../../../src/client/index.ts";
 import type { JoinConfig } from "../../../src/embed/start.ts";
 import { HistoryChecks } from "./checks/history.ts";
 import { JobChecks } from "./checks/jobs.ts";
 import { LeaseChecks } from "./checks/leases.ts";
+import { init } from "./operator.ts";
 import { Pod, type PodOptions } from "./pod.ts";
 import type { Container, Volume } from "./system/container.ts";
 import type { World } from "./world.ts";
@@ -55,7 +57,8 @@ export class Service {
     const peers = Array.from({ length: shape.founders }, (_, ordinal) => `${name}-${ordinal}.${name}`);
     // The simulated network has no TLS, and most scenarios scale down without leaving.
     const discovery = shape.discovery === "dns" ? { dns: name, bootstrapExpect: shape.founders } : { peers };
-    this.config = { ...discovery, insecure: true, shrinkOnClose: true, ...shape.options };
+    const config = { ...discovery, insecure: true, ephemeral: true, ...shape.options };
+    this.config = config.ephemeral && config.backupUrl === undefined ? { bootstrap: true, ...config } : config;
     this.#sendRequests();
     this.#sampleLeader();
   }
@@ -97,6 +100,13 @@ export class Service {
     for (const pod of this.pods) pod.delete();
   }
 
+  /** Creates the pods of the first deployment, and runs `init` if they need it. */
+  async prepare(count: number): Promise<Pod[]> {
+    const pods = this.createMany(count);
+    if (this.config.bootstrap === undefined) await init(this.world, this.world.dice.pick(pods), this.config.backupUrl);
+    return pods;
+  }
+
   /** Starts the pods at slightly different times, and waits until they are ready. */
   async launch(pods: readonly Pod[]): Promise<void> {
     await Promise.all(pods.map((pod) => this.world.sleep(this.world.dice.below(200)).then(() => pod.start())));
@@ -104,13 +114,13 @@ export class Service {
   }
 
   untilReady(pods: readonly Pod[] = this.pods): Promise<void> {
-    return this.#until("not all replicas are ready", () => pods.every((pod) => pod.isReady));
+    return this.until("not all replicas are ready", () => pods.every((pod) => pod.isReady));
   }
 
   /** Waits until each of the pods has completed a new, checked read. */
   async verify(pods: readonly Pod[] = this.pods): Promise<void> {
     const sinceMs = this.world.now;
-    await this.#until("not all replicas serve", () => pods.filter((pod) => pod.application?.hasReadSince(sinceMs) !== true).length === 0);
+    await this.until("not all replicas serve", () => pods.filter((pod) => pod.application?.hasReadSince(sinceMs) !== true).length === 0);
   }
 
   /** Runs an ungraceful operation. Requests may fail until all replicas serve again. */
@@ -142,13 +152,13 @@ export class Service {
 
   /** Three or more replicas must come to tolerate the loss of any one of them. */
   untilFaultTolerant(): Promise<void> {
-    return this.#until(
+    return this.until(
       "the loss of one replica would end the quorum",
       () => this.pods.length < 3 || this.pods.every((pod) => this.survivesLossOf([pod])),
     );
   }
 
-  #until(problem: string, isDone: () => boolean): Promise<void> {
+  until(problem: string, isDone: () => boolean): Promise<void> {
     return this.world.until(isDone, () => [problem, ...this.pods.map((pod) => pod.describe())].join("\n  "));
   }
 

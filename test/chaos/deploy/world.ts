@@ -6,6 +6,7 @@ import type { FaultyBucket } from "../sim/faulty-bucket.ts";
 import { Scheduler } from "../sim/scheduler.ts";
 import { TraceHash } from "../sim/trace.ts";
 import { Violation } from "../sim/violation.ts";
+import { Container, type Host } from "./system/container.ts";
 import { Dns } from "./system/dns.ts";
 import { Network } from "./system/network.ts";
 
@@ -25,7 +26,7 @@ export class World {
   deploy = { number: 0, scenario: "first deployment" };
   /** The slowest read or write during graceful operations. */
   longestPause = { ms: 0, deploy: 0 };
-  /** Every backup URL names this one. */
+  /** Every backup URL names this one, unless a host has its own. */
   bucket: FaultyBucket | undefined;
   violation: Violation | undefined;
   readonly #traceFrom: number | undefined;
@@ -70,6 +71,16 @@ export class World {
 
   sleep(ms: number): Promise<void> {
     return new Promise((resolve) => this.scheduler.after(ms, resolve));
+  }
+
+  /** Runs an operator's tool on a host whose replica is down. */
+  async runTool(host: Host, tool: (container: Container) => Promise<unknown>): Promise<void> {
+    const container = new Container(this, host);
+    container.spawn(() => tool(container).then(() => container.after(0, () => container.end("kill"))));
+    await this.until(
+      () => container.dead,
+      () => `the tool on ${host.name} has not finished`,
+    );
   }
 
   /** `obstacle` describes the state if the wait fails. */

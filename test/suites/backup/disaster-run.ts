@@ -3,7 +3,7 @@
  * partitioned. Then all are destroyed. Random points of the backup must have the contents and the
  * HashKV that a member reported at that revision.
  */
-import { holdfastutl } from "../../support/operator.ts";
+
 import assert from "node:assert/strict";
 import { randomBytes, randomInt } from "node:crypto";
 import { parseArgs } from "node:util";
@@ -14,6 +14,7 @@ import { S3_ENVIRONMENT } from "../../modules/continuous-backup/s3-stub.ts";
 import { startSeaweedfs } from "../../modules/continuous-backup/seaweedfs.ts";
 import { backup, digestOf, type KeyState, rangesOf, Site, toRevision } from "../../modules/continuous-backup/support.ts";
 import { freePorts } from "../../support/free-ports.ts";
+import { holdfastutl } from "../../support/operator.ts";
 import { type Member, ProcessCluster } from "../../support/process-cluster.ts";
 import { holdfastKind } from "../../support/server-process.ts";
 import { sleep } from "../../support/waiting.ts";

@@ -3,7 +3,7 @@
  * compacts, and brings it back as docs/operations/continuous-backup.md says. kubectl, a watch and
  * the informers of kube-controller-manager must see it without a restart.
  */
-import { holdfastutl } from "../../support/operator.ts";
+
 import assert from "node:assert/strict";
 import { execFile, execFileSync } from "node:child_process";
 import { join, resolve } from "node:path";
@@ -11,6 +11,7 @@ import { parseArgs, promisify } from "node:util";
 import { Site } from "../../modules/continuous-backup/support.ts";
 import { prepareBuild, ROOT, SERVER } from "../../support/built.ts";
 import { KubeApiServer } from "../../support/kube-apiserver.ts";
+import { holdfastutl } from "../../support/operator.ts";
 import { ProcessCluster } from "../../support/process-cluster.ts";
 import { holdfastKind } from "../../support/server-process.ts";
 import { eventually, sleep } from "../../support/waiting.ts";

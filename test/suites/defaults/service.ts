@@ -2,13 +2,14 @@
  * Runs the README's program and the network client. The program takes no address, so each replica
  * needs a machine of its own. It also takes none of the flags of `ProcessCluster`.
  */
-import { holdfastutl } from "../../support/operator.ts";
+
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
 import { mkdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { createClient, type EtcdClient } from "../../../src/client/index.ts";
+import { holdfastutl } from "../../support/operator.ts";
 import { eventually } from "../../support/waiting.ts";
 import type { NamedMachines } from "../examples/machines.ts";
 import { Participant } from "./participant.ts";

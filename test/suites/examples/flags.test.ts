@@ -1,5 +1,5 @@
 /** Three replicas of examples/flags as real processes. Consecutive requests go to different ones. */
-import { holdfastutl } from "../../support/operator.ts";
+
 import { type ChildProcess, spawn } from "node:child_process";
 import { randomBytes, randomUUID } from "node:crypto";
 import { once } from "node:events";
@@ -12,6 +12,7 @@ import { Collection, type RecordChange } from "../../../src/client/concurrency/i
 import { attach, json } from "../../../src/index.ts";
 import { prepareBuild, ROOT } from "../../support/built.ts";
 import { freePorts } from "../../support/free-ports.ts";
+import { holdfastutl } from "../../support/operator.ts";
 import { eventually } from "../../support/waiting.ts";
 
 interface Flag {

@@ -4,7 +4,6 @@
  * HOLDFAST_SERVICE_NODE the Node binary to run it with.
  */
 
-import { holdfastutl } from "../../support/operator.ts";
 import { execFile } from "node:child_process";
 import { mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -16,6 +15,7 @@ import { SEAWEEDFS, SEAWEEDFS_MISSING, startSeaweedfs } from "../../modules/cont
 import { Site } from "../../modules/continuous-backup/support.ts";
 import { prepareBuild, programOf, ROOT } from "../../support/built.ts";
 import { freePorts } from "../../support/free-ports.ts";
+import { holdfastutl } from "../../support/operator.ts";
 import { hasNamespaces } from "./machines.ts";
 
 const { HOLDFAST_SERVICE: SERVICE = join(ROOT, "examples/service/service.js"), HOLDFAST_SERVICE_NODE: NODE = process.execPath } =

@@ -1,5 +1,5 @@
 /** Three replicas of examples/webhooks as real processes, with a receiver that fails on demand. */
-import { holdfastutl } from "../../support/operator.ts";
+
 import { type ChildProcess, spawn } from "node:child_process";
 import { randomBytes } from "node:crypto";
 import { once } from "node:events";
@@ -13,6 +13,7 @@ import { ConsolePage, launch } from "../../modules/console/browser.ts";
 import { prepareBuild, ROOT } from "../../support/built.ts";
 import { CHROMIUM } from "../../support/chromium.ts";
 import { freePorts } from "../../support/free-ports.ts";
+import { holdfastutl } from "../../support/operator.ts";
 import { openUnusedConnection } from "../../support/unused-connection.ts";
 import { eventually } from "../../support/waiting.ts";
 

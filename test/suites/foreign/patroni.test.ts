@@ -2,7 +2,7 @@
  * Patroni 4 with a real PostgreSQL. It ignores members whose Raft term is lower than one that it has
  * seen, so a restore must not lower the term.
  */
-import { holdfastutl } from "../../support/operator.ts";
+
 import { execFile } from "node:child_process";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -13,6 +13,7 @@ import { createClient } from "../../../src/client/index.ts";
 import { rangesOf, Site } from "../../modules/continuous-backup/support.ts";
 import { prepareBuild, SERVER } from "../../support/built.ts";
 import { freePorts } from "../../support/free-ports.ts";
+import { holdfastutl } from "../../support/operator.ts";
 import { ProcessCluster } from "../../support/process-cluster.ts";
 import { Program } from "../../support/program.ts";
 import { holdfastKind } from "../../support/server-process.ts";

@@ -1,7 +1,8 @@
 /** An operator's steps on the release `holdfast`, in a namespace of its own. */
-import { printedCommand } from "../../support/printed-command.ts";
+
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
+import { printedCommand } from "../../support/printed-command.ts";
 import { eventually } from "../../support/waiting.ts";
 import { type ControlPlane, PATIENCE_MS } from "./control-plane.ts";
 import type { PodRunner } from "./pod-runner.ts";

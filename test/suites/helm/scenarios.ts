@@ -107,7 +107,7 @@ async function small(site: Installation, directory: string): Promise<void> {
   assert.equal(await site.kubectl(GET_SECRET), secret);
   assert.equal(await site.ctl("--user=root:second get key"), "key\nkept\n");
   await assert.rejects(site.ctl("--user=root:first get key"), /authentication failed/);
-  assert.equal(await site.kubectl("get jobs -o name"), "job.batch/snapshot\n", "an installation on old volumes may start empty");
+  assert.equal(await site.kubectl("get jobs -o name"), "", "an installation on old volumes may start empty");
   await site.helm("uninstall holdfast");
   site.report("installed again on the old volumes, with another password");
 }

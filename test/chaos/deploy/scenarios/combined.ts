@@ -28,7 +28,7 @@ export async function loseAfterStall(site: BackedService): Promise<void> {
   const hasQuorum = survivors.length > 0 && service.survivesLossOf([]);
   const hasListed = survivors.some((pod) => site.isListed(pod));
   const mayOthersServe = !site.pausesWithoutBucket && !hasListed && 2 * lost.length <= pods.length;
-  const needsOperator = survivors.length > 0 && !hasQuorum && (!site.hasFailover || mayOthersServe);
+  const needsOperator = !hasQuorum && (!site.hasFailover || (survivors.length > 0 && mayOthersServe));
   const endMs = world.now + RESTORE_MS;
   await site.until(
     "time stands still",
@@ -38,7 +38,7 @@ export async function loseAfterStall(site: BackedService): Promise<void> {
   if (service.leader !== undefined && site.checks.claims > 0 && !hasListed && loss !== "unknown")
     world.violate("D23", `a recovery without an in-sync replica reports its loss as ${loss}`);
   if (service.leader !== undefined) return;
-  if (needsOperator) return site.runCommand(dice.pick(service.pods), { kind: "newest" });
+  if (needsOperator) return site.recover();
   const states = service.pods.map((pod) => pod.describe());
   world.violate("D26", [`losing ${lost.length} of ${pods.length} replicas is worse than losing all`, ...states].join("\n  "));
 }

@@ -1,9 +1,11 @@
 /**
  * A service with a backup loses all machines, several times, while its bucket fails and its clocks
- * jump. It is only ever redeployed with the same configuration.
+ * jump. It is only ever redeployed with the same configuration, after `recover URL`.
  */
+
 import type { EtcdClient } from "../../../../src/client/index.ts";
 import { FaultyBucket } from "../../sim/faulty-bucket.ts";
+import { recoverAtUrl } from "../operator.ts";
 import type { Pod } from "../pod.ts";
 import type { Service } from "../service.ts";
 import { DEATHS } from "./faults.ts";
@@ -17,16 +19,15 @@ export async function totalLoss(main: Service): Promise<void> {
   const { dice } = main.world;
   const options = {
     backupUrl: "s3://backup",
-    backupRestore: "auto",
     backupRetention: dice.pick([5000, DAY_MS]),
     backupSnapshotInterval: dice.pick([2000, DAY_MS]),
   } as const;
   const disaster = new Disaster(secondService(main, { hasVolumes: false, options }));
-  await disaster.deploy();
+  await disaster.deploy(await disaster.service.prepare(3));
   for (let left = dice.between(1, 3); left > 0; left--) {
     await disaster.operate();
-    disaster.destroy();
-    await disaster.deploy();
+    await disaster.destroy();
+    await disaster.deploy(disaster.service.createMany(3));
   }
   disaster.service.delete();
 }
@@ -49,12 +50,12 @@ class Disaster {
     world.bucket = this.#bucket;
   }
 
-  async deploy(): Promise<void> {
+  async deploy(pods: readonly Pod[]): Promise<void> {
     const { service } = this;
     const { world } = service;
     const { dice } = world;
     const start = (pod: Pod): Pod => Object.assign(pod, { servesUsers: false }).start();
-    service.createMany(3).forEach(start);
+    pods.forEach(start);
     this.#mayHavePledged = false;
     for (let kills = this.#promised === 0 ? 0 : dice.below(3); kills > 0; kills--) await this.#killDuringRestore(start);
     this.#isCalm = true;
@@ -111,8 +112,13 @@ class Disaster {
     if (dice.percent(25)) await this.#loseObject();
   }
 
-  destroy(): void {
-    for (const pod of this.service.pods) pod.delete(this.service.world.dice.pick(DEATHS));
+  async destroy(): Promise<void> {
+    const { world, pods, config } = this.service;
+    for (const pod of pods) pod.delete(world.dice.pick(DEATHS));
+    const wasCalm = this.#isCalm;
+    this.#isCalm = true;
+    await recoverAtUrl(world, config.backupUrl ?? "");
+    this.#isCalm = wasCalm;
   }
 
   async #loseObject(): Promise<void> {
@@ -154,15 +160,7 @@ class Disaster {
 
   async #call(work: (client: EtcdClient) => Promise<void>): Promise<void> {
     const { world, pods } = this.service;
-    const { container, replica } = world.dice.pick(pods);
-    let isDone = false;
-    container?.spawn(async () => {
-      await work(replica?.client as EtcdClient);
-      isDone = true;
-    });
-    await world.until(
-      () => isDone,
-      () => "a request has no response",
-    );
+    const pod = world.dice.pick(pods);
+    await pod.run(() => work(pod.replica?.client as EtcdClient));
   }
 }

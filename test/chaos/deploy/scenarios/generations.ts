@@ -1,18 +1,20 @@
 /**
  * Partial disasters of a service with a cluster record. With failover, none of them has an
- * operator. Without it, an operator runs the recovery command where data survives without a quorum.
+ * operator. Without it, an operator runs the recovery command whenever the quorum is lost.
  */
 
 import type { EtcdClient } from "../../../../src/client/index.ts";
 import type { JoinConfig } from "../../../../src/embed/start.ts";
 import { DATA } from "../../sim/machine.ts";
 import { BackedService, RECORD } from "../backed-service.ts";
+import { recoverIn } from "../operator.ts";
 import type { Pod } from "../pod.ts";
 import { Service } from "../service.ts";
 import { deployWithoutBucket, loseAfterStall } from "./combined.ts";
 import { DEATHS } from "./faults.ts";
 import { secondService } from "./identity.ts";
 import { type Disasters, LONG_MS, WITH_FAILOVER } from "./in-sync.ts";
+import { WITHOUT_FAILOVER } from "./proof.ts";
 import { SLOW_BUCKET } from "./slow-bucket.ts";
 
 const DISASTERS_PER_DEPLOY = 10;
@@ -53,7 +55,7 @@ const WITH_SHORT_LEASE: Disasters = {
 };
 
 export const failover = (main: Service): Promise<void> => run(main, true, { ...DISASTERS, ...WITH_FAILOVER });
-export const automaticRestore = (main: Service): Promise<void> => run(main, false, DISASTERS);
+export const manualRecovery = (main: Service): Promise<void> => run(main, false, { ...DISASTERS, ...WITHOUT_FAILOVER });
 export const shortLease = (main: Service): Promise<void> =>
   run(main, true, WITH_SHORT_LEASE, {
     failoverLease: main.world.dice.pick([5000, 5000, 10_000]),
@@ -66,9 +68,9 @@ async function run(main: Service, hasFailover: boolean, disasters: Disasters, se
   const { dice } = world;
   const founders = dice.pick([2, 3, 3, 3, 5]);
   const mode = { failover: hasFailover, pauseWithoutBucket: dice.percent(50), ...settings };
-  const options = { backupUrl: "s3://backup", backupRestore: "auto", ...mode, shrinkOnClose: dice.percent(50) } as const;
+  const options = { backupUrl: "s3://backup", ...mode, ephemeral: dice.percent(50) } as const;
   const site = new BackedService(secondService(main, { hasVolumes: false, founders, options }));
-  await site.service.launch(site.service.createMany(founders));
+  await site.service.launch(await site.service.prepare(founders));
   await site.settle();
   const count = disasters === WITH_SHORT_LEASE ? SHORT_LEASE_DISASTERS : DISASTERS_PER_DEPLOY;
   const weights = Object.fromEntries(Object.entries(disasters).map(([key, [weight]]) => [key, weight]));
@@ -93,25 +95,19 @@ function someOf({ world: { dice }, service: { pods } }: BackedService): Pod[] {
   return dice.shuffled(pods).slice(0, dice.between(1, pods.length));
 }
 
-/**
- * Without failover, survivors that have no quorum must wait, until an operator runs the command.
- */
-async function operateIfNeeded(site: BackedService, hasSurvivors: boolean): Promise<void> {
-  const { world, service, checks } = site;
+/** Without failover, replicas that have no quorum must wait, until an operator runs the command. */
+async function operateIfNeeded(site: BackedService): Promise<void> {
+  const { world, service } = site;
   if (site.hasFailover) {
     // With promises, so must a replacement that got the data just before the last old replica died.
     const isUnlisted = (pod: Pod): boolean => pod.replica === undefined && pod.describe().includes("may be serving without the bucket");
     if (site.pausesWithoutBucket) return;
     await world.sleep(45_000);
-    if (service.pods.every(isUnlisted)) await site.runCommand(world.dice.pick(service.pods), { kind: "newest" });
+    if (service.pods.every(isUnlisted)) await site.recover();
     return;
   }
-  if (hasSurvivors) checks.forbidsClaim = "data survives, and failover is off";
   await world.sleep(45_000);
-  checks.forbidsClaim = undefined;
-  // A replacement may have got the data without becoming ready.
-  const hasLostQuorum = hasSurvivors || service.pods.some((pod) => /there is no quorum.*holdfastutl recover/.test(pod.describe()));
-  if (service.leader === undefined && hasLostQuorum) await site.runCommand(world.dice.pick(service.pods), { kind: "newest" });
+  if (service.leader === undefined) await site.recover();
 }
 
 /** Any subset dies with its disks, in any order. DNS may keep the dead addresses. */
@@ -138,7 +134,7 @@ async function loseMachines(site: BackedService): Promise<void> {
     site.start();
     if (gapMs > 0) await world.sleep(dice.below(gapMs));
   }
-  await operateIfNeeded(site, site.checks.claims === 0 && service.pods.some((pod) => pod.replica !== undefined));
+  await operateIfNeeded(site);
   await site.untilServing();
   for (const withdraw of stale) withdraw();
 }
@@ -154,6 +150,7 @@ async function loseFounder(site: BackedService): Promise<void> {
   const lost = dice.shuffled(service.pods).slice(site.hasFailover ? dice.below(2) : 0);
   for (const pod of lost) pod.delete(dice.pick(DEATHS));
   for (const _ of lost) site.start();
+  if (!site.hasFailover) await site.recoverAtUrl();
   site.isFlaky = true;
   const calmMs = world.now + dice.below(LONG_MS);
   await site.until("time stands still", () => founder !== undefined || world.now > calmMs);
@@ -178,7 +175,7 @@ async function returnVolumes(site: BackedService): Promise<void> {
   for (const pod of lost) pod.delete("power-loss");
   // With stable names, a volume can return only to a free name.
   const replacements = service.hasStableNames && hasSurvivors ? [] : lost.map(() => site.start());
-  await operateIfNeeded(site, hasSurvivors);
+  await operateIfNeeded(site);
   await site.untilServing();
   await site.untilArchived();
   if (service.hasStableNames && !hasSurvivors) return;
@@ -203,7 +200,7 @@ function newcomers(site: BackedService, partition: number): Pod[] {
 async function retire(site: BackedService, pods: readonly Pod[]): Promise<void> {
   await site.untilServing();
   for (const pod of pods) {
-    await site.runIn(pod, async () => pod.replica?.leave());
+    await pod.run(async () => pod.replica?.leave());
     pod.delete();
   }
 }
@@ -303,12 +300,13 @@ async function lastSurvivor(site: BackedService): Promise<void> {
   const survivor = pods.find((pod) => pod !== leader && pod.replica?.server.isLearner === false) as Pod;
   const value = String(world.now);
   site.outage = () => "rejected";
-  await site.runIn(survivor, async () => survivor.replica?.client.put("last", value));
+  await survivor.run(async () => survivor.replica?.client.put("last", value));
   for (const pod of pods) if (pod !== survivor) pod.delete("power-loss");
   site.outage = () => undefined;
   await world.sleep(10_000);
   survivor.delete("power-loss");
   for (const _ of pods) site.start();
+  if (!site.hasFailover) await site.recover();
   await site.untilServing();
   await site.call(async (client) => {
     if ((await client.get("last"))?.value !== value) world.violate("D19", "a survivor without a quorum has not uploaded its writes");
@@ -329,7 +327,7 @@ async function fullDisk(site: BackedService): Promise<void> {
   await (site.hasFailover ? site.untilServing() : world.sleep(LONG_MS));
   site.onClaim = undefined;
   survivor.volume.disk.faults.freeBytes = undefined;
-  await operateIfNeeded(site, true);
+  await operateIfNeeded(site);
 }
 
 /** The record is deleted, damaged, or rolled back to the previous generation. */
@@ -348,8 +346,8 @@ async function loseRecord(site: BackedService): Promise<void> {
 /** Another service has the same backup URL, also while this one is gone. */
 async function staging(site: BackedService): Promise<void> {
   const { world, service } = site;
-  const { backupUrl, backupRestore } = service.config;
-  const other = new Service(world, "staging", { discovery: "dns", hasVolumes: false, founders: 3, options: { backupUrl, backupRestore } });
+  const { backupUrl, failover } = service.config;
+  const other = new Service(world, "staging", { discovery: "dns", hasVolumes: false, founders: 3, options: { backupUrl, failover } });
   for (const pod of other.createMany(3)) pod.start();
   const { pods } = service;
   for (const pod of pods) pod.delete("power-loss");
@@ -358,6 +356,7 @@ async function staging(site: BackedService): Promise<void> {
   if (other.pods.some((pod) => pod.isReady)) world.violate("D18", "another service has started beside this one's backup");
   site.checks.forbidsClaim = undefined;
   for (const _ of pods) site.start();
+  if (!site.hasFailover) await site.recover();
   await site.untilServing();
   other.delete();
 }
@@ -368,7 +367,8 @@ async function returnToPoint(site: BackedService): Promise<void> {
   world.deploy = { ...world.deploy, scenario: "point in time" };
   const revision = await site.untilArchived();
   await site.call((client) => client.put("mistake", ""));
-  await site.runCommand(world.dice.pick(service.pods), { kind: "point", target: { revision }, timeline: undefined });
+  site.hasProof = true;
+  await recoverIn(world, world.dice.pick(service.pods), { kind: "point", target: { revision }, timeline: undefined });
   await site.untilServing();
   site.checks.onReturn(revision);
   await site.settle();

@@ -80,7 +80,7 @@ export async function forgottenCluster(service: Service): Promise<void> {
 /** A first deployment in which replicas crash. With DNS it may be larger than `bootstrapExpect`. */
 export async function founding(service: Service): Promise<void> {
   const { dice } = service.world;
-  const other = secondService(service);
+  const other = secondService(service, dice.percent(50) ? { options: { ephemeral: false } } : {});
   service.world.avoid("founder-lost-while-founding");
   const start = async (pod: Pod): Promise<void> => {
     await service.world.sleep(dice.below(500));
@@ -88,7 +88,8 @@ export async function founding(service: Service): Promise<void> {
     await service.world.sleep(dice.between(1000, 2500));
     if (dice.percent(60)) await crashRepeatedly(other, pod);
   };
-  await other.disturb(() => Promise.all(other.createMany(dice.between(3, 5)).map(start)));
+  const pods = [...(await other.prepare(3)), ...other.createMany(dice.below(3))];
+  await other.disturb(() => Promise.all(pods.map(start)));
   other.delete();
 }
 
@@ -115,7 +116,7 @@ export async function restoreEach(service: Service): Promise<void> {
   const other = secondService(service);
   const pods = other.createMany(3);
   const chunks: Uint8Array[] = [];
-  await pods[0]?.runTool(async () => {
+  await other.world.runTool(pods[0] as Pod, async () => {
     await using source = await startEtcd({ dataDir: "/source", listenPeerUrls: [], listenClientUrls: [] });
     await source.ready;
     const [key, value] = ["app/restored", `${other.name}:backup`];
@@ -126,7 +127,7 @@ export async function restoreEach(service: Service): Promise<void> {
   const backup = Buffer.concat(chunks);
   const urls = ["http://localhost:2380"];
   for (const pod of pods) {
-    await pod.runTool((container) =>
+    await other.world.runTool(pod, (container) =>
       restoreBackup({
         ...container.dependencies(),
         ...{ name: "default", dataDirectory: DATA, walDirectory: LOG, skipHashCheck: false, bumpRevision: 0, markCompacted: false },
@@ -157,7 +158,7 @@ export async function forcedMinority(service: Service): Promise<void> {
     await forced.stop();
     await other.verify(majority);
     for (const pod of majority) pod.application?.takeRequest("put");
-    await forced.runTool(async ({ logger }) => {
+    await world.runTool(forced, async ({ logger }) => {
       await using member = await startEtcd({
         name,
         logger,

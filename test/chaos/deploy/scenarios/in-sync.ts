@@ -80,7 +80,7 @@ async function loseFollower(site: BackedService): Promise<void> {
   dead.partition = world.dice.percent(75) ? -1 : 0;
   dead.kill("power-loss");
   const writer = world.dice.pick(service.pods.filter((pod) => pod !== dead));
-  await site.runIn(writer, async (container) => {
+  await writer.run(async (container) => {
     for (const endMs = world.now + 5000; world.now < endMs; await container.sleep(30)) {
       const sentMs = world.now;
       await site.write(writer.replica?.client as EtcdClient, writer);
@@ -140,7 +140,7 @@ async function pauseWithLeases(site: BackedService): Promise<void> {
   const holder = world.dice.pick(service.pods.filter((pod) => pod !== dead));
   const client = holder.replica?.client as EtcdClient;
   site.checks.forbidsClaim = "a quorum runs";
-  await site.runIn(holder, async (container) => {
+  await holder.run(async (container) => {
     const { id } = await client.leases.grant({ ttlSeconds: 5 });
     await client.put("online", "", { lease: id });
     await client.put("deadline", "", { ttlSeconds: 40 });

@@ -11,10 +11,10 @@ import { secondService } from "./identity.ts";
 
 export async function slowRecovery(main: Service): Promise<void> {
   const { dice } = main.world;
-  const options = { backupUrl: "s3://backup", backupRestore: "auto", failover: true } as const;
+  const options = { backupUrl: "s3://backup", failover: true } as const;
   const site = new BackedService(secondService(main, { hasVolumes: false, founders: 3, options }));
   const { service } = site;
-  await service.launch(service.createMany(3));
+  await service.launch(await service.prepare(3));
   await site.settle();
   await replace(site, dice.shuffled(service.pods).slice(1));
   const restarted = dice.pick(service.pods);
@@ -48,7 +48,7 @@ function delayStore({ container }: Pod): number {
 async function outlastProbes(site: BackedService, pod: Pod, untilMs: number): Promise<void> {
   const { world } = site;
   await world.sleep(untilMs - world.now - 1000 * PROBES.readinessProbe.timeoutSeconds);
-  await site.runIn(pod, async (container) => {
+  await pod.run(async (container) => {
     if ((await runProbe(container, PROBES.readinessProbe)) === undefined) world.violate("D28", `${pod.name} is ready during its recovery`);
   });
   world.count("recoveries that outlasted the liveness probe");

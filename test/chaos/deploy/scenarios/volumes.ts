@@ -1,4 +1,4 @@
-/** A second service with persistent volumes and `shrinkOnClose: false`, which leaves on scale-down. */
+/** A second service with persistent volumes and `ephemeral: false`, which leaves on scale-down. */
 import type { Service } from "../service.ts";
 import { crashLoop, loseVolumes, reschedule } from "./faults.ts";
 import { scaleTo } from "./graceful.ts";
@@ -11,7 +11,7 @@ export async function keptVoters(main: Service): Promise<void> {
   const { world } = main;
   const { dice } = world;
   let isScalingDown = false;
-  const service = secondService(main, { options: { shrinkOnClose: false, leaveOnClose: () => isScalingDown } });
+  const service = secondService(main, { options: { ephemeral: false, leaveOnClose: () => isScalingDown } });
   const size = dice.pick([3, 3, 5]);
   const votersOf = (): number[] => service.pods.flatMap(({ replica }) => replica?.server.state.confState.voters.length ?? []);
   const untilVoters = (count: number): Promise<void> =>
@@ -22,7 +22,7 @@ export async function keptVoters(main: Service): Promise<void> {
   const requireVoters = (when: string): void => {
     if (votersOf().some((voters) => voters < size)) world.violate("D16", `${when}, the ${size} voters have shrunk to ${votersOf()}`);
   };
-  await service.launch(service.createMany(3));
+  await service.launch(await service.prepare(3));
   await scaleTo(service, size);
   await untilVoters(size);
 

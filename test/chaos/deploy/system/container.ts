@@ -1,4 +1,5 @@
 /** One run of a process, with the host and the volume that outlive it. */
+
 import type { Clock } from "../../../../src/base/clock.ts";
 import type { Logger } from "../../../../src/base/logger.ts";
 import { type Random, seededRandom } from "../../../../src/base/random.ts";
@@ -7,6 +8,7 @@ import { SimLock } from "../../../../src/testing/simulation/sim-lock.ts";
 import { ModelDisk } from "../../../support/model-disk.ts";
 import { StoreRack } from "../../sim/backend.ts";
 import { MachineClock, ProcessClock } from "../../sim/clock.ts";
+import type { FaultyBucket } from "../../sim/faulty-bucket.ts";
 import { machineLogger } from "../../sim/machine.ts";
 import { Phase, type Process, type SimEvent } from "../../sim/scheduler.ts";
 import type { World } from "../world.ts";
@@ -19,6 +21,14 @@ export class Volume {
   readonly disk = new ModelDisk({ delay: () => currentContainer().fsync() });
   readonly stores = new StoreRack();
   readonly lock = new SimLock();
+
+  /** An exact copy, as from a disk snapshot. */
+  clone(): Volume {
+    const copy = new Volume();
+    copy.disk.revertTo(this.disk);
+    copy.stores.revertTo(this.stores.copy());
+    return copy;
+  }
 }
 
 export interface Host {
@@ -29,6 +39,8 @@ export interface Host {
   partition: number;
   /** If set, DNS responses to this host have only these addresses. */
   visibleAddresses?: readonly string[] | undefined;
+  /** What the host finds at a backup URL, if not the world's bucket. */
+  bucket?: FaultyBucket | undefined;
   listener?: ModelServer | undefined;
 }
 

@@ -46,8 +46,9 @@ export function anySignal(signals: readonly AbortSignal[]): AbortSignal {
 
 export async function openBucket(): Promise<Bucket> {
   const life = currentContainer();
-  if (life.world.bucket === undefined) throw new EscapeError("a bucket");
-  return life.world.bucket.view({ life });
+  const bucket = life.host.bucket ?? life.world.bucket;
+  if (bucket === undefined) throw new EscapeError("a bucket");
+  return bucket.view({ life });
 }
 
 /** Replicas call a client port only to join etcd or an earlier release. */

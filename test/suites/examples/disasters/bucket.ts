@@ -41,7 +41,7 @@ export async function startBucket(directory: string): Promise<Bucket> {
       await action();
       isDown = undefined;
     },
-    record: async () => parseRecord((await objects.read("cluster-record", AbortSignal.timeout(30_000)))?.text ?? ""),
+    record: async () => parseRecord((await objects.read("cluster-record", AbortSignal.timeout(30_000)))?.text ?? "").record,
     revision: async () => Math.max(0, ...(await rangesOf(url)).map(({ toRevision }) => toRevision)),
   };
 }

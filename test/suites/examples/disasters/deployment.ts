@@ -2,14 +2,15 @@
  * Replicas of examples/service. Each has a client that writes from its start on, ready or not. They
  * are a user's program, so they do not take the flags of `ProcessCluster`.
  */
-import { printedCommand } from "../../../support/printed-command.ts";
-import { holdfastutl } from "../../../support/operator.ts";
+
 import assert from "node:assert/strict";
 import { randomUUID } from "node:crypto";
 import { mkdirSync } from "node:fs";
 import { join } from "node:path";
 import type { ClusterRecord } from "../../../../src/add-ons/recovery/protocol/record.ts";
 import { ROOT } from "../../../support/built.ts";
+import { holdfastutl } from "../../../support/operator.ts";
+import { printedCommand } from "../../../support/printed-command.ts";
 import { Program } from "../../../support/program.ts";
 import { type Check, eventually, sleep } from "../../../support/waiting.ts";
 import type { NamedMachines } from "../machines.ts";

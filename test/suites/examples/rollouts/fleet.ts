@@ -2,11 +2,12 @@
  * An orchestrator for real processes. Like Kubernetes, it acts only on readiness and on exits. It
  * runs a user's program, which does not take the flags of `ProcessCluster`.
  */
-import { ROOT } from "../../../support/built.ts";
-import { holdfastutl } from "../../../support/operator.ts";
+
 import assert from "node:assert/strict";
 import { rm } from "node:fs/promises";
 import { join } from "node:path";
+import { ROOT } from "../../../support/built.ts";
+import { holdfastutl } from "../../../support/operator.ts";
 import { Program as Process } from "../../../support/program.ts";
 import { eventually, sleep } from "../../../support/waiting.ts";
 import type { Machines } from "../machines.ts";
