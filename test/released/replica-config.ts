@@ -33,13 +33,17 @@ export function replicaConfig(directory: string, replica: number): JoinConfig {
     address: addressOf(replica),
     listenClientUrls: [`http://127.0.0.1:${BASE_PORT + 10 + replica}`],
     dataDir: join(directory, String(replica)),
+    bootstrap: true,
   };
 }
 
 export function failoverConfig(directory: string, replica: number): JoinConfig {
   const backupUrl = pathToFileURL(join(directory, "bucket")).href;
-  return { ...replicaConfig(directory, replica), backupUrl, backupRestore: "auto", failover: true, failoverLease: "10s" };
+  return { ...replicaConfig(directory, replica), backupUrl, failover: true, failoverLease: "10s" };
 }
+
+/** Failover needs this in the releases that make the samples. */
+export const AUTOMATIC_RESTORE: object = { backupRestore: "auto" };
 
 /** With this setting, the list of in-sync replicas decides which replicas may serve. */
 export function inSyncConfig(directory: string, replica: number): JoinConfig {

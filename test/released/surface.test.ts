@@ -20,11 +20,14 @@ import { commandsOf, typed } from "./surface/tool-commands.ts";
 
 const UNIMPLEMENTED = 12;
 /** The changelog lists each of them. */
-const REMOVED_SETTINGS = ["upgrade-store"];
+const REMOVED_SETTINGS = ["upgrade-store", "backup-restore", "backup-adopt"];
 
 describe("the server's settings of the newest release", () => {
   const { settings: all, formerFlags } = settings();
-  const released = all.filter(({ flag }) => !REMOVED_SETTINGS.includes(flag));
+  // The changelog's step for a setting that needed `--backup-restore auto` is to remove that.
+  const released: ReleasedSetting[] = JSON.parse(
+    JSON.stringify(all.filter(({ flag }) => !REMOVED_SETTINGS.includes(flag))).replace(/"--backup-restore=auto",|\\"backup-restore\\":\\"auto\\",/g, ""),
+  );
   /** What a member is started with, under the setting's own name; or what was said instead. */
   const taken = async ({ flag, key }: ReleasedSetting, given: Given): Promise<unknown> => {
     const { config, said } = await runServerCommand(runCli, given);

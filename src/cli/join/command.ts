@@ -37,7 +37,6 @@ restarts from that data. The leader decides which members vote.
     its backup after a clean stop. It needs --backup-url or --bootstrap.
   --bootstrap
     Start an empty cluster whenever no member responds, without \`holdfastutl init\`.
-    Default: HOLDFAST_BOOTSTRAP
   --no-bootstrap
     Never take part in bootstrapping or restoring a cluster.
 
@@ -142,9 +141,8 @@ function readWords([urls = "", ...rest]: readonly string[], environment: Process
   const founders = urls.split(",").flatMap((url) => parseUrls([url]).map(({ text }) => text));
   let serviceAccount: string | undefined;
   let maxVoters: number | undefined;
-  const { HOLDFAST_BOOTSTRAP: word, HOLDFAST_SHRINK_ON_CLOSE: removed } = environment;
-  if (removed) throw new ValueError(removalOf("HOLDFAST_SHRINK_ON_CLOSE") as string);
-  let bootstrap = word ? readSwitch("HOLDFAST_BOOTSTRAP", word) : undefined;
+  if (environment.HOLDFAST_SHRINK_ON_CLOSE) throw new ValueError(removalOf("HOLDFAST_SHRINK_ON_CLOSE") as string);
+  let bootstrap: boolean | undefined;
   let ephemeral = false;
   const flags: string[] = [];
   for (let word = rest.shift(); word !== undefined; word = rest.shift()) {

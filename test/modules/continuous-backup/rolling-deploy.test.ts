@@ -3,14 +3,14 @@ import { expect, it } from "vitest";
 import type { Replica } from "../../../src/index.ts";
 import { eventually } from "../../support/waiting.ts";
 import { Deployment, LONG, read } from "../embed/deployment.ts";
-import { autoIn, wipe } from "../recovery/support.ts";
+import { backupIn, wipe } from "../recovery/support.ts";
 import { rangesOf, timelinesOf } from "./support.ts";
 
 const ALL = [0, 1, 2];
 
 it("serves throughout, on old and empty disks, and then backs up the earlier writes too", LONG, async () => {
   const deployment = await Deployment.create();
-  const config = autoIn(deployment);
+  const config = backupIn(deployment);
   const url = config.backupUrl as string;
   const replicas = await Promise.all(ALL.map((at) => deployment.start(at, ALL)));
   let { revision } = await (replicas[0] as Replica).client.put("before", "saved");

@@ -13,9 +13,9 @@ export const S3_ENVIRONMENT = {
 
 export interface S3Stub extends Disposable {
   readonly url: string;
-  readonly objects: ReadonlyMap<string, Buffer>;
+  readonly objects: Map<string, Buffer>;
   /** Returns the status with which a request fails. */
-  reject?: (request: IncomingMessage, body: Buffer) => number | undefined;
+  reject?: (request: IncomingMessage, body: Buffer, exists: boolean) => number | undefined;
 }
 
 export async function startS3Stub(): Promise<S3Stub> {
@@ -25,12 +25,14 @@ export async function startS3Stub(): Promise<S3Stub> {
     const key = decodeURIComponent(pathname).slice("/bucket/".length);
     const prefix = searchParams.get("prefix");
     const body = await buffer(request);
-    const status = stub.reject?.(request, body);
+    const status = stub.reject?.(request, body, objects.has(key));
     if (status !== undefined) return response.writeHead(status).end();
     if (request.method === "PUT") objects.set(key, body);
     // Like some real servers, it has ETags but ignores the conditions of a PUT.
     const object = objects.get(key);
     if (object !== undefined) response.setHeader("ETag", `"${createHash("md5").update(object).digest("hex")}"`);
+    if (prefix === null && request.method === "GET" && object === undefined)
+      return response.writeHead(404).end("<Error><Code>NoSuchKey</Code></Error>");
     if (prefix === null) return response.end(request.method === "GET" ? objects.get(key) : undefined);
     const names = new Set(
       [...objects.keys()].filter((one) => one.startsWith(prefix)).map((one) => one.slice(prefix.length).replace(/\/.*/, "/")),

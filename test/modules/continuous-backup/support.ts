@@ -1,6 +1,6 @@
 /** Members that back up, the tools that read their backup, and states to compare. */
 import { createHash } from "node:crypto";
-import { mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs";
+import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
@@ -22,11 +22,21 @@ export interface Outcome {
   readonly stderr: string;
 }
 
-/** Runs `holdfastutl backup` in this process. */
-export async function backup(...words: readonly string[]): Promise<Outcome> {
+/** Runs `holdfastutl` in this process. */
+export async function utl(...words: readonly string[]): Promise<Outcome> {
   const { io, stdout, stderr } = recordingIo();
-  const status = await runTool(utlTool, ["backup", ...words], io, io);
+  const status = await runTool(utlTool, words, io, io);
   return { status, stdout: stdout().toString(), stderr: stderr() };
+}
+
+export function backup(...words: readonly string[]): Promise<Outcome> {
+  return utl("backup", ...words);
+}
+
+/** Runs the command at the end of a member's reason to wait. Its words have no spaces. */
+export function runPrinted(reason: string, ...more: readonly string[]): Promise<Outcome> {
+  const words = reason.slice(reason.lastIndexOf("holdfastutl ")).split(" ");
+  return utl(...words.slice(1).map((word) => word.replace(/^'(.*)'$/, "$1")), ...more);
 }
 
 export interface ListedRange {
@@ -113,8 +123,20 @@ export class Site implements AsyncDisposable {
     return member;
   }
 
-  /** Does not wait until the member is ready. */
+  /** Does not wait until the member is ready. A new directory starts empty, in the place of any other store. */
   async launch(dataDir: string, config: EtcdConfig = {}): Promise<EtcdServer> {
+    const { backupUrl = this.url } = config;
+    if (backupUrl !== "" && !existsSync(this.path(dataDir))) await utl("init", backupUrl, "--replace");
+    return this.launchUninitialized(dataDir, config);
+  }
+
+  async startUninitialized(dataDir: string, config: EtcdConfig = {}): Promise<EtcdServer> {
+    const member = await this.launchUninitialized(dataDir, config);
+    await member.ready;
+    return member;
+  }
+
+  async launchUninitialized(dataDir: string, config: EtcdConfig = {}, signal: AbortSignal = this.#abort.signal): Promise<EtcdServer> {
     const member = await startEtcd(
       {
         dataDir: this.path(dataDir),
@@ -124,23 +146,30 @@ export class Site implements AsyncDisposable {
         electionTimeout: 200,
         bcryptCost: 4,
         backupUrl: this.url,
-        // Many tests start empty beside a backup, or with a bucket that fails.
-        backupRestore: "off",
         ...config,
       },
-      {
-        signal: this.#abort.signal,
-        onWarning: (_, text) => this.reports.push(text),
-        onWaiting: (reason) => this.reports.push(reason ?? ""),
-      },
+      { signal, onWarning: (_, text) => this.reports.push(text), onWaiting: (reason) => this.reports.push(reason ?? "") },
     );
     this.#members.push(member);
     return member;
   }
 
-  async reported(text: string): Promise<void> {
-    await eventually(
-      () => this.reports.some((report) => report.includes(text)),
+  /** Starts an empty member, and cancels the start once it waits for a reason that contains `text`. */
+  async reasonToWait(dataDir: string, text: string, config: EtcdConfig = {}): Promise<string> {
+    const cancel = new AbortController();
+    const ended = Promise.allSettled([this.launchUninitialized(dataDir, config, cancel.signal)]);
+    try {
+      return await this.reported(text);
+    } finally {
+      cancel.abort();
+      await ended;
+    }
+  }
+
+  /** Returns the first report that contains `text`. */
+  reported(text: string): Promise<string> {
+    return eventually(
+      () => this.reports.find((report) => report.includes(text)),
       () => `"${text}" is among ${JSON.stringify(this.reports)}`,
     );
   }

@@ -173,7 +173,7 @@ it("the directory replaces the secret, but not the credentials", async () => {
 it("doctor and recover reach a replica that has started without a quorum, and reads do not", LONG, async () => {
   const deployment = await Deployment.create();
   const dataDir = deployment.dataDir(0);
-  const start = (at: number): Promise<Replica> => deployment.start(at, [0, 1, 2], { shrinkOnClose: false });
+  const start = (at: number): Promise<Replica> => deployment.start(at, [0, 1, 2]);
   const replicas = await Promise.all([start(0), start(1), start(2)]);
   await deployment.untilVoters(replicas[0], [0, 1, 2]);
   await replicas[0].client.put("k", "kept");

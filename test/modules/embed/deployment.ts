@@ -39,8 +39,9 @@ export class Deployment {
     return join(this.root, String(at));
   }
 
+  /** It needs no `init`, unless `bootstrap` is given, even as undefined. */
   join(config: JoinConfig, options: JoinOptions = {}): Promise<Replica> {
-    const replica = joinCluster({ dataDir: this.dataDir(0), ...config }, { signal: this.#ending.signal, ...options });
+    const replica = joinCluster({ dataDir: this.dataDir(0), bootstrap: true, ...config }, { signal: this.#ending.signal, ...options });
     this.#started.push(replica);
     return replica;
   }

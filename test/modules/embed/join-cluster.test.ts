@@ -82,9 +82,9 @@ it("a store grows from one machine to five replicas, and shrinks to three and on
   expect(await read(await deployment.start(1, [1]), "from")).toBe("one");
 });
 
-it("with shrinkOnClose: false on two of three replicas, the first two to close can start again", LONG, async () => {
+it("with lasting disks on two of three replicas, the first two to close can start again", LONG, async () => {
   const deployment = await Deployment.create();
-  const start = (at: number): Promise<Replica> => deployment.start(at, [0, 1, 2], { shrinkOnClose: at === 2 });
+  const start = (at: number): Promise<Replica> => deployment.start(at, [0, 1, 2], { ephemeral: at === 2 });
   const replicas = await Promise.all([start(0), start(1), start(2)]);
   await deployment.untilVoters(replicas[0], [0, 1, 2]);
   await replicas[0].client.put("k", "kept");

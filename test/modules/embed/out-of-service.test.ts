@@ -15,7 +15,7 @@ import { TestAuthority } from "../../support/certificates.ts";
 import { put, startCluster } from "../../support/cluster.ts";
 import { FailingDisk } from "../../support/failing-disk.ts";
 import { eventually } from "../../support/waiting.ts";
-import { autoIn } from "../recovery/support.ts";
+import { backupIn } from "../recovery/support.ts";
 import { H2Client } from "../transports/grpc/h2-client.ts";
 import { Deployment, LONG } from "./deployment.ts";
 
@@ -155,7 +155,7 @@ describe("the probes of a member that has no store yet", LONG, () => {
     const deployment = await Deployment.create();
     const url = `http://${deployment.address(6)}`;
     writeFileSync(`${deployment.root}/bucket`, "");
-    await using _ = await deployment.waiting(0, [0], "bucket", { ...autoIn(deployment), listenMetricsUrls: url });
+    await using _ = await deployment.waiting(0, [0], "bucket", { ...backupIn(deployment), listenMetricsUrls: url });
     expect(await probe(url, "bucket")).toEqual(["ok\n", 503, 503]);
   });
 });

@@ -27,7 +27,7 @@ it("two founders form a cluster, and one that has left joins again under a new i
         ...{ name: `m${at}`, dataDir: join(root, `m${at}`), listenClientUrls: [client(at)], listenPeerUrls: [peer(at)] },
       },
       {},
-      { founders },
+      { founders, bootstrap: true },
     );
   const members = async (): Promise<{ ID: string; name: string; isLearner?: boolean }[]> =>
     JSON.parse((await postJson(client(0), "/v3/cluster/member/list", {})).text).members;
@@ -71,7 +71,7 @@ it("a founder that lost its data joins the members that are left; alone it found
       { name: `n${at}`, dataDir: directory(at), listenClientUrls: [client(at)], listenPeerUrls: [peer(at)] },
       {},
       // The first lists only itself, as it does until its restart in a cluster that has grown.
-      { founders: (at === 0 ? [0] : [0, 1, 2]).map(peer), shrinkOnClose: true },
+      { founders: (at === 0 ? [0] : [0, 1, 2]).map(peer), ephemeral: true, bootstrap: true },
     );
   const put = (at: number): Promise<{ cluster_id: string; member_id: string }> =>
     eventually("a put", async () => JSON.parse((await postJson(client(at), "/v3/kv/put", { key: "YQ==" })).text).header);

@@ -40,9 +40,9 @@ it("replicas beyond maxVoters serve, and take the votes of those that close toge
   expect(await read(spare, "a")).toBe("1");
 });
 
-it("with shrinkOnClose, the last replica keeps serving, and the others wait for it after a full stop", LONG, async () => {
+it("with ephemeral disks, the last replica keeps serving, and the others wait for it after a full stop", LONG, async () => {
   const deployment = await Deployment.create();
-  const before = await startThree(deployment, { shrinkOnClose: true });
+  const before = await startThree(deployment, { ephemeral: true });
   const [first, second, last] = before;
   await first.close();
   expect(await votersOf(last)).toEqual(idsOf(before));

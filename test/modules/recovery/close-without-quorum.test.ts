@@ -12,7 +12,7 @@ import { RaftDriver } from "../../../src/server/consensus/raft-driver.ts";
 import { eventually } from "../../support/waiting.ts";
 import { archived } from "../continuous-backup/support.ts";
 import { Deployment, LONG } from "../embed/deployment.ts";
-import { autoIn, crash, recordIn, setBucket } from "./support.ts";
+import { backupIn, crash, recordIn, setBucket } from "./support.ts";
 
 interface Cluster {
   readonly deployment: Deployment;
@@ -27,7 +27,7 @@ async function startThree(settings: JoinConfig): Promise<Cluster> {
   const records = `${deployment.root}/records`;
   mkdirSync(records);
   setBucket(deployment, "up");
-  const config = { ...autoIn(deployment), backupRecordUrl: pathToFileURL(records).href, electionTimeout: 1000, ...settings };
+  const config = { ...backupIn(deployment), backupRecordUrl: pathToFileURL(records).href, electionTimeout: 1000, ...settings };
   const replicas = await Promise.all([0, 1, 2].map((at) => deployment.start(at, [0, 1, 2], config)));
   await eventually("the record names all replicas and a backup", async () => {
     const { size, timeline } = await recordIn(records);
@@ -40,7 +40,7 @@ async function startThree(settings: JoinConfig): Promise<Cluster> {
 }
 
 async function startWithUnsavedWrite(settings: JoinConfig = {}): Promise<Cluster> {
-  const cluster = await startThree({ shrinkOnClose: false, backupFlushTimeout: "1s", ...settings });
+  const cluster = await startThree({ backupFlushTimeout: "1s", ...settings });
   setBucket(cluster.deployment, "down");
   await cluster.leader.client.put("k", "unsaved");
   return cluster;
@@ -68,14 +68,14 @@ async function closeAsPartitionHeals({ leader, followers }: Cluster, term: numbe
 }
 
 it("a leader records no stop if the backup is complete", LONG, async () => {
-  const { records, leader, followers } = await startThree({ shrinkOnClose: false });
+  const { records, leader, followers } = await startThree({});
   await crash(...followers);
   await leader.close();
   await expectStop(records, undefined);
 });
 
 it.each([false, true])("the last replica records a clean stop if the others closed one by one (failover: %s)", LONG, async (failover) => {
-  const { records, leader, followers } = await startThree({ shrinkOnClose: false, backupFlushTimeout: "1m", failover });
+  const { records, leader, followers } = await startThree({ backupFlushTimeout: "1m", failover });
   await followers[0].close();
   await leader.close();
   await eventually("the last replica has no leader", () => followers[1].status === "waiting");
@@ -97,8 +97,8 @@ it("a former leader records no stop if it cannot check a backup that it complete
   await expectStop(records, undefined);
 });
 
-it.each([true, false])("a leader records a failed upload and keeps the lease (shrinkOnClose %s)", LONG, async (shrinkOnClose) => {
-  const { records, leader, followers } = await startWithUnsavedWrite({ shrinkOnClose });
+it.each([true, false])("a leader records a failed upload and keeps the lease (ephemeral: %s)", LONG, async (ephemeral) => {
+  const { records, leader, followers } = await startWithUnsavedWrite({ ephemeral });
   await crash(...followers);
   await leader.close();
   await expectStop(records, "unsaved");

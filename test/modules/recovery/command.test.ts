@@ -10,7 +10,7 @@ import { eventually } from "../../support/waiting.ts";
 import { S3_ENVIRONMENT, startS3Stub } from "../continuous-backup/s3-stub.ts";
 import { archived, backup } from "../continuous-backup/support.ts";
 import { Deployment, LONG, read } from "../embed/deployment.ts";
-import { autoIn, crash, recover, untilRecovered, untilWaiting, wipe } from "./support.ts";
+import { backupIn, crash, recover, untilRecovered, untilWaiting, wipe } from "./support.ts";
 
 // A member in a thread runs from the build.
 beforeAll(prepareBuild, 600_000);
@@ -48,7 +48,7 @@ it("recovers a lost quorum without a backup, from the data of another replica", 
 
 it("returns a running store to a revision and to a snapshot, and ends a lock whose grant is lost", LONG, async () => {
   const deployment = await Deployment.create();
-  const [config, dataDir, file] = [autoIn(deployment), deployment.dataDir(0), `${deployment.root}/snapshot.db`];
+  const [config, dataDir, file] = [backupIn(deployment), deployment.dataDir(0), `${deployment.root}/snapshot.db`];
   const host = await deployment.join(config);
   const worker = await deployment.join(config);
   const session = await openSession(worker.client, { ttlSeconds: 600 });
@@ -74,7 +74,7 @@ it("returns a running store to a revision and to a snapshot, and ends a lock who
 
 it("does not let a session take back a lock whose release is lost", LONG, async () => {
   const deployment = await Deployment.create();
-  const replica = await deployment.join(autoIn(deployment));
+  const replica = await deployment.join(backupIn(deployment));
   const { client } = replica;
   const [a, b] = [await openSession(client, { ttlSeconds: 600 }), await openSession(client, { ttlSeconds: 600 })];
   const first = await a.mutex("lock").lock();
@@ -111,7 +111,7 @@ it("says so if the backup ends before the chosen time, although the cluster has 
 
 it("says that the old cluster has stopped if the replica closes after its claim", LONG, async () => {
   const deployment = await Deployment.create();
-  const replica = await deployment.join({ ...autoIn(deployment), failover: true, failoverLease: "5m" });
+  const replica = await deployment.join({ ...backupIn(deployment), failover: true, failoverLease: "5m" });
   await replica.client.put("k", "v");
   await archived(replica);
   const recovering = recover(deployment.dataDir(0), "--to-revision", "2", "--yes");
@@ -123,7 +123,7 @@ it("says that the old cluster has stopped if the replica closes after its claim"
 it("changes nothing after bad input, or after a confirmation without a preview", LONG, async () => {
   const deployment = await Deployment.create();
   const [dataDir, file] = [deployment.dataDir(0), `${deployment.root}/text`];
-  const replica = await deployment.join(autoIn(deployment));
+  const replica = await deployment.join(backupIn(deployment));
   await replica.client.put("k", "v");
   await archived(replica);
   writeFileSync(file, "not a snapshot");
@@ -146,7 +146,7 @@ it("changes nothing after bad input, or after a confirmation without a preview",
 
 it("keeps the workers of a data directory running if their host has a thread, or closes during a recovery", LONG, async () => {
   const deployment = await Deployment.create();
-  const config = { ...autoIn(deployment), thread: true };
+  const config = { ...backupIn(deployment), thread: true };
   const host = await deployment.join(config);
   const workers = [await deployment.join(config), await deployment.join(config)];
   await host.client.put("k", "v");

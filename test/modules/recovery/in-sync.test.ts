@@ -17,7 +17,7 @@ import { S3_ENVIRONMENT } from "../continuous-backup/s3-stub.ts";
 import { archived } from "../continuous-backup/support.ts";
 import { Deployment, LONG, read } from "../embed/deployment.ts";
 import {
-  autoIn,
+  backupIn,
   crash,
   FAILOVER,
   findingsOf,
@@ -35,7 +35,7 @@ const ALL = [0, 1, 2];
 async function deployed(more: JoinConfig = {}) {
   const deployment = await Deployment.create();
   setBucket(deployment, "up");
-  const start = (at: number): Promise<Replica> => deployment.start(at, ALL, { ...autoIn(deployment), ...FAILOVER, ...more });
+  const start = (at: number): Promise<Replica> => deployment.start(at, ALL, { ...backupIn(deployment), ...FAILOVER, ...more });
   const started = await Promise.all(ALL.map(start));
   await deployment.untilVoters(started[0] as Replica, ALL);
   await Promise.all(started.map((replica) => untilFailoverIs("active", replica)));
@@ -76,7 +76,7 @@ it("is not ready on a new disk during an outage of the bucket, so that a deploy 
   const { deployment, replicas } = await deployed({ pauseWithoutBucket: false });
   setBucket(deployment, "down");
   const reasons: string[] = [];
-  const config = { ...autoIn(deployment), ...FAILOVER, pauseWithoutBucket: false };
+  const config = { ...backupIn(deployment), ...FAILOVER, pauseWithoutBucket: false };
   const starting = deployment.start(3, [...ALL, 3], config, { onStatus: (status) => reasons.push(status) });
   const waiting = eventually(() => reasons.join().includes("must write to the bucket before it is ready (cannot read"));
   expect(await Promise.race([waiting, starting.then(() => "ready")])).toBe(true);
@@ -102,7 +102,7 @@ it("is not ready on a new disk if an outage begins after its first writes to the
     if (method === "PUT" && key.includes("probe")) probeWrites += 1;
     return undefined;
   };
-  const config = { ...autoIn(deployment), ...FAILOVER, ...settings };
+  const config = { ...backupIn(deployment), ...FAILOVER, ...settings };
   expect(await deployment.reasonToWait(3, [...ALL, 3], "before it is ready (cannot", config)).toContain("must write to the bucket");
 });
 
@@ -114,7 +114,7 @@ it("is not ready after a restart with a key that may only read", LONG, async () 
   const { deployment, replicas, placeOf } = await deployed({ backupRecordUrl: bucket.url });
   await replicas[2].close();
   for (const [key, object] of bucket.objects) readOnly.objects.set(key, object);
-  const config = { ...autoIn(deployment), ...FAILOVER, backupRecordUrl: readOnly.url };
+  const config = { ...backupIn(deployment), ...FAILOVER, backupRecordUrl: readOnly.url };
   expect(await deployment.reasonToWait(placeOf(replicas[2]), ALL, "AccessDenied", config)).toContain("must write to the bucket");
 });
 
@@ -145,7 +145,7 @@ it("reports a failover, and a returning volume names a command that reads its lo
 
 it("reports the automatic restore of a member without a cluster record", LONG, async () => {
   const deployment = await Deployment.create();
-  const config = { ...autoIn(deployment), dataDir: deployment.dataDir(0), listenClientUrls: "http://127.0.0.1:0", listenPeerUrls: [] };
+  const config = { ...backupIn(deployment), dataDir: deployment.dataDir(0), listenClientUrls: "http://127.0.0.1:0", listenPeerUrls: [] };
   const warnings: string[] = [];
   const options = { onWarning: (code: string, text: string) => void warnings.push(`${code} ${text}`) };
   await using old = await startEtcd(config, options);
@@ -165,7 +165,7 @@ it.for([
   [false, "lost only if it ran again without reaching the bucket"],
 ] as const)("releases its lease at a clean stop, with pauseWithoutBucket: %s", LONG, async ([pauseWithoutBucket, loss]) => {
   const deployment = await Deployment.create();
-  const config = { ...autoIn(deployment), ...FAILOVER, pauseWithoutBucket, failoverLease: "1h", backupFlushTimeout: "1m" };
+  const config = { ...backupIn(deployment), ...FAILOVER, pauseWithoutBucket, failoverLease: "1h", backupFlushTimeout: "1m" };
   const old = await deployment.join(config);
   await old.client.put("k", "v");
   await old.close();
@@ -189,7 +189,7 @@ it("fails over on a store that needs bare ETags, and warns of versioning", LONG,
   onTestFinished(() => void vi.unstubAllEnvs());
   using ceph = await ConditionalStub.start({ quoted: "rejects", versionIds: { GET: "v1" } });
   const deployment = await Deployment.create();
-  await using replica = await deployment.join({ ...autoIn(deployment), ...FAILOVER, backupRecordUrl: ceph.url });
+  await using replica = await deployment.join({ ...backupIn(deployment), ...FAILOVER, backupRecordUrl: ceph.url });
   await untilFailoverIs("active", replica);
   const text = ceph.objects.get("prefix/cluster-record")?.body ?? "";
   expect(JSON.parse(text)).toMatchObject({ format: 1, failover: true });
@@ -218,7 +218,7 @@ it("keeps the bound after a start that lowers the format level, until the record
 it("doctor does not blame the credentials when a pause rejects its login", LONG, async () => {
   const deployment = await Deployment.create();
   setBucket(deployment, "up");
-  const replica = await deployment.start(0, [0], { ...autoIn(deployment), ...FAILOVER, listenClientUrls: "http://127.0.0.1:0" });
+  const replica = await deployment.start(0, [0], { ...backupIn(deployment), ...FAILOVER, listenClientUrls: "http://127.0.0.1:0" });
   const ctl = (command: string) => runCtl(["--endpoints", replica.clientUrls[0] as string, ...command.split(" ")]);
   for (const command of ["user add root:pw", "auth enable"]) expect((await ctl(command)).status).toBe(0);
   setBucket(deployment, "down");

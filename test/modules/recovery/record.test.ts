@@ -8,12 +8,13 @@ import type { Replica } from "../../../src/index.ts";
 import { eventually } from "../../support/waiting.ts";
 import { runCtl } from "../cli/ctl/support.ts";
 import { S3_ENVIRONMENT, startS3Stub } from "../continuous-backup/s3-stub.ts";
-import { archived } from "../continuous-backup/support.ts";
+import { archived, runPrinted } from "../continuous-backup/support.ts";
 import { Deployment, LONG, read } from "../embed/deployment.ts";
 import { H2Client } from "../transports/grpc/h2-client.ts";
 import {
-  autoIn,
+  backupIn,
   crash,
+  ephemeralIn,
   FAILOVER,
   findingsOf,
   recordIn,
@@ -38,7 +39,7 @@ it("lets one of several concurrent swaps in a directory win", async () => {
 it("fails over only once all members enforce the lease", LONG, async () => {
   const deployment = await Deployment.create();
   const start = (at: number, failover: boolean): Promise<Replica> =>
-    deployment.start(at, [0, 1], { ...autoIn(deployment), ...FAILOVER, failover });
+    deployment.start(at, [0, 1], { ...backupIn(deployment), ...FAILOVER, failover });
   const [survivor, without] = await Promise.all([start(0, true), start(1, false)]);
   const old = survivor.clusterId;
   await survivor.client.put("k", "v");
@@ -57,7 +58,7 @@ it("fails over only once all members enforce the lease", LONG, async () => {
 it("keeps serving on a follower whose lease setting is longer than the leader's", LONG, async () => {
   const deployment = await Deployment.create();
   const start = (at: number, failoverLease: string): Promise<Replica> =>
-    deployment.start(at, [0, 1], { ...autoIn(deployment), ...FAILOVER, failoverLease });
+    deployment.start(at, [0, 1], { ...backupIn(deployment), ...FAILOVER, failoverLease });
   const [, follower] = await Promise.all([start(0, "5s"), start(1, "1h")]);
   await untilFailoverIs("active", follower);
   const heartbeats = (): number => Math.max(...readdirSync(`${deployment.root}/bucket/cluster-record`).map((name) => Number(name) || 0));
@@ -69,7 +70,7 @@ it("keeps serving on a follower whose lease setting is longer than the leader's"
 it("turns failover off while the members use different records", LONG, async () => {
   const deployment = await Deployment.create();
   const start = (at: number, record: string): Promise<Replica> =>
-    deployment.start(at, [0, 1], { ...autoIn(deployment), ...FAILOVER, backupRecordUrl: `file://${deployment.root}/${record}` });
+    deployment.start(at, [0, 1], { ...backupIn(deployment), ...FAILOVER, backupRecordUrl: `file://${deployment.root}/${record}` });
   const [staying, moving] = await Promise.all([start(0, "old"), start(1, "old")]);
   await untilFailoverIs("active", staying);
   await deployment.untilVoters(staying, [0, 1]);
@@ -84,7 +85,7 @@ it("turns failover off while the members use different records", LONG, async () 
 it("pauses without its bucket, stays alive, and resumes in the same cluster", LONG, async () => {
   const deployment = await Deployment.create();
   setBucket(deployment, "up");
-  const replica = await deployment.join({ ...autoIn(deployment), ...FAILOVER });
+  const replica = await deployment.join({ ...backupIn(deployment), ...FAILOVER });
   const { services, client } = replica;
   await archived(replica);
   setBucket(deployment, "down");
@@ -100,7 +101,7 @@ it("pauses without its bucket, stays alive, and resumes in the same cluster", LO
 it("sends its gRPC clients away while it is paused, but gives holdfastctl a snapshot", LONG, async () => {
   const deployment = await Deployment.create();
   setBucket(deployment, "up");
-  const replica = await deployment.start(0, [0], { ...autoIn(deployment), ...FAILOVER, listenClientUrls: "http://127.0.0.1:0" });
+  const replica = await deployment.start(0, [0], { ...backupIn(deployment), ...FAILOVER, listenClientUrls: "http://127.0.0.1:0" });
   await archived(replica);
   await using client = new H2Client(Number(new URL(replica.clientUrls[0] as string).port));
   await client.until(() => client.frames.length > 0);
@@ -114,9 +115,9 @@ it("sends its gRPC clients away while it is paused, but gives holdfastctl a snap
 
 it("restarts without its bucket unless it has failover, and uploads when the bucket returns during close", LONG, async () => {
   const deployment = await Deployment.create();
-  const config = { ...autoIn(deployment), backupFlushTimeout: "2m" };
+  const config = { ...ephemeralIn(deployment), backupFlushTimeout: "2m" };
   setBucket(deployment, "up");
-  await (await deployment.join(config)).close();
+  await crash(await deployment.join(config));
   setBucket(deployment, "down");
   const replica = await deployment.join(config);
   const { server } = replica;
@@ -133,7 +134,7 @@ it("restarts without its bucket unless it has failover, and uploads when the buc
 it("records a complete backup when the last worker closes just as it takes over", async () => {
   const deployment = await Deployment.create();
   const warnings: string[] = [];
-  const config = { ...autoIn(deployment), backupFlushTimeout: undefined };
+  const config = { ...backupIn(deployment), backupFlushTimeout: undefined };
   const host = await deployment.join(config);
   const last = await deployment.join(config, { onWarning: (_, text) => warnings.push(text) });
   await last.client.put("k", "v");
@@ -143,43 +144,24 @@ it("records a complete backup when the last worker closes just as it takes over"
   expect([warnings, (await recordIn(`${deployment.root}/bucket`)).stop]).toEqual([[], "saved"]);
 });
 
-it("restores for the same secret, and for another service only with the printed option", LONG, async () => {
+it("starts empty beside a record that shows data only after the printed command", LONG, async () => {
   const deployment = await Deployment.create();
-  const config = { ...autoIn(deployment), backupFlushTimeout: "1m", secret: "0123456789abcdef".repeat(4) };
-  const first = await deployment.start(0, [0], { ...config, service: "app" });
-  await first.client.put("k", "v");
-  const renamed = { ...config, service: "renamed" };
-  await expect(deployment.reasonToWait(1, [1], "may still run", renamed)).resolves.toContain("generation 1");
-  await first.close();
-  await (await deployment.start(1, [1], renamed)).close();
-
-  const staging = { ...config, service: "staging", secret: undefined, backupAdopt: "cluster-00000000" };
-  const reason = String(await deployment.reasonToWait(2, [2], "belongs to another service (renamed", staging));
-  const backupAdopt = /backupAdopt: "(.*?)"/.exec(reason)?.[1];
-  const cancel = new AbortController();
-  const onWaiting = (text?: string): void => void (text?.includes("belongs to another service") && cancel.abort(text));
-  const server = { ...autoIn(deployment), dataDir: deployment.dataDir(3), listenClientUrls: [], listenPeerUrls: [] };
-  await expect(startEtcd(server, { signal: cancel.signal, onWaiting })).rejects.toContain(backupAdopt);
-  expect(await read(await deployment.start(2, [2], { ...staging, backupAdopt }), "k")).toBe("v");
-});
-
-it("starts empty beside a record that shows data only after the record is deleted", LONG, async () => {
-  const deployment = await Deployment.create();
-  const [config, bucket] = [autoIn(deployment), `${deployment.root}/bucket`];
+  const [config, bucket] = [ephemeralIn(deployment), `${deployment.root}/bucket`];
   const old = await deployment.start(0, [0], config);
   await old.client.put("k", "v");
   await archived(old);
   await old.close();
   wipe(deployment, 0);
   for (const name of readdirSync(bucket)) if (name !== "cluster-record") rmSync(`${bucket}/${name}`, { recursive: true });
-  await expect(deployment.reasonToWait(0, [0], "it has no data", config)).resolves.toContain("had reached revision 2");
-  rmSync(`${bucket}/cluster-record`, { recursive: true });
+  const reason = String(await deployment.reasonToWait(0, [0], "it has no data", config));
+  expect(reason).toContain("had reached revision 2");
+  await runPrinted(reason);
   expect((await deployment.start(0, [0], config)).server.store.revision).toBe(1);
 });
 
 it("starts the next generation empty if the last one was lost before it had any data", LONG, async () => {
   const deployment = await Deployment.create();
-  const [config, bucket] = [autoIn(deployment), `${deployment.root}/bucket`];
+  const [config, bucket] = [ephemeralIn(deployment), `${deployment.root}/bucket`];
   const old = await deployment.join(config);
   await archived(old);
   await old.close();
@@ -188,25 +170,25 @@ it("starts the next generation empty if the last one was lost before it had any 
   expect((await (await deployment.join(config)).client.put("k", "v")).revision).toBe(1e9 + 2);
 });
 
-it("keeps no record on a server that ignores conditions, and says so", LONG, async () => {
+it("writes no heartbeat to a server that ignores conditions, and says so", LONG, async () => {
   for (const [name, value] of Object.entries(S3_ENVIRONMENT)) vi.stubEnv(name, value);
   onTestFinished(() => void vi.unstubAllEnvs());
   using s3 = await startS3Stub();
   const deployment = await Deployment.create();
-  const config = { ...autoIn(deployment), ...FAILOVER, backupUrl: s3.url };
+  const config = { ...backupIn(deployment), ...FAILOVER, backupUrl: s3.url };
   const replica = await deployment.join(config);
   await replica.client.put("k", "v");
   expect(await findingsOf(replica)).toContain("does not support conditional writes");
   expect(s3.objects.has("prefix/cluster-record")).toBe(false);
   await replica.close();
-  const withOwnUrl = await deployment.join({ ...config, backupRecordUrl: autoIn(deployment).backupUrl });
+  const withOwnUrl = await deployment.join({ ...config, backupRecordUrl: backupIn(deployment).backupUrl });
   await untilFailoverIs("active", withOwnUrl);
   await withOwnUrl.close();
 });
 
 it("rejects failover without its requirements", async () => {
   const deployment = await Deployment.create();
-  const config = { ...autoIn(deployment), failover: true };
+  const config = { ...backupIn(deployment), failover: true };
   await expect(deployment.join({ failover: true })).rejects.toThrow("needs backupUrl");
   await expect(deployment.join({ ...config, failoverLease: 30 })).rejects.toThrow("ten election timeouts");
   await expect(deployment.join({ ...config, backupRecipient: ["age1key"] })).rejects.toThrow("backupIdentityFile");
@@ -216,7 +198,7 @@ it("rejects failover without its requirements", async () => {
 
 it("waits with a reason, and does not fail, if the record has a revision that cannot be raised", LONG, async () => {
   const deployment = await Deployment.create();
-  const first = await deployment.join(autoIn(deployment));
+  const first = await deployment.join(ephemeralIn(deployment));
   await first.client.put("k", "v");
   await archived(first);
   await first.close();
@@ -228,7 +210,7 @@ it("waits with a reason, and does not fail, if the record has a revision that ca
   };
   await setRevision(1e300);
   const reasons: string[] = [];
-  const joining = deployment.join(autoIn(deployment), { onStatus: (reason) => reasons.push(reason) });
+  const joining = deployment.join(ephemeralIn(deployment), { onStatus: (reason) => reasons.push(reason) });
   await Promise.race([joining, eventually(() => reasons.join().includes("has an invalid number"))]);
   await setRevision(2);
   expect(await read(await joining, "k")).toBe("v");
@@ -238,7 +220,7 @@ it("restores the latest of several generations", LONG, async () => {
   const deployment = await Deployment.create();
   const values: unknown[] = [];
   for (const value of ["first", "second", "third"]) {
-    const replica = await deployment.join(autoIn(deployment));
+    const replica = await deployment.join(ephemeralIn(deployment));
     values.push((await replica.client.get("k"))?.value);
     await replica.client.put("k", value);
     await archived(replica);

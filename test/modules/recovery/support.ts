@@ -3,17 +3,21 @@ import { mkdirSync, renameSync, rmSync, symlinkSync, writeFileSync } from "node:
 import { pathToFileURL } from "node:url";
 import { FileBucket } from "../../../src/add-ons/continuous-backup/bucket/file-bucket.ts";
 import type { ClusterRecord } from "../../../src/add-ons/recovery/protocol/record.ts";
-import { runTool } from "../../../src/cli/cobra/command.ts";
-import { utlTool } from "../../../src/cli/utl/tool.ts";
 import type { JoinConfig, Replica } from "../../../src/index.ts";
 import { diagnose } from "../../../src/observability/doctor/diagnose.ts";
 import { eventually } from "../../support/waiting.ts";
-import { recordingIo } from "../cli/ctl/support.ts";
-import type { Outcome } from "../continuous-backup/support.ts";
+import { type Outcome, utl } from "../continuous-backup/support.ts";
 import type { Deployment } from "../embed/deployment.ts";
 
-export function autoIn({ root }: Deployment): JoinConfig {
-  return { backupUrl: pathToFileURL(`${root}/bucket`).href, backupRestore: "auto", backupFlushTimeout: 0 };
+export function backupIn({ root }: Deployment): JoinConfig {
+  return { backupUrl: pathToFileURL(`${root}/bucket`).href, backupFlushTimeout: 0 };
+}
+
+export const SECRET = "0123456789abcdef".repeat(4);
+
+/** Empty replicas with these settings restore the backup after a clean stop. */
+export function ephemeralIn(deployment: Deployment): JoinConfig {
+  return { ...backupIn(deployment), backupFlushTimeout: "1m", ephemeral: true, secret: SECRET };
 }
 
 /** Makes the bucket a link, which changes atomically between a directory and a file. */
@@ -39,10 +43,8 @@ export function wipe(deployment: Deployment, at: number): void {
   rmSync(deployment.dataDir(at), { recursive: true });
 }
 
-export async function recover(dataDir: string, ...flags: readonly string[]): Promise<Outcome> {
-  const { io, stdout, stderr } = recordingIo();
-  const status = await runTool(utlTool, ["recover", "--data-dir", dataDir, ...flags], io, io);
-  return { status, stdout: stdout().toString(), stderr: stderr() };
+export function recover(dataDir: string, ...flags: readonly string[]): Promise<Outcome> {
+  return utl("recover", "--data-dir", dataDir, ...flags);
 }
 
 export async function untilWaiting(replica: Replica, text: string): Promise<void> {

@@ -4,14 +4,14 @@ import { crash, recordIn } from "../../modules/recovery/support.ts";
 import { eventually } from "../../support/waiting.ts";
 import { observe } from "../observe.ts";
 import { type PackedFiles, packFiles } from "../packed-files.ts";
-import { clockAt, inSyncConfig } from "../replica-config.ts";
+import { AUTOMATIC_RESTORE, clockAt, inSyncConfig } from "../replica-config.ts";
 import type { InSyncHolds } from "../samples.ts";
 import type { Released } from "./released.ts";
 
 export async function makeInSyncService(released: Released, directory: string): Promise<[PackedFiles, InSyncHolds]> {
   const { joinCluster } = await released.built<typeof Holdfast>("index");
   const clock = clockAt(() => 0.5);
-  const start = (replica: number): Promise<Holdfast.Replica> => joinCluster({ ...inSyncConfig(directory, replica), clock });
+  const start = (replica: number): Promise<Holdfast.Replica> => joinCluster({ ...inSyncConfig(directory, replica), ...AUTOMATIC_RESTORE, clock });
   const listed = async (): Promise<readonly string[]> => (await recordIn(`${directory}/bucket`)).inSync ?? [];
   const [first, second, lagging] = await Promise.all([start(1), start(2), start(3)]);
   await eventually("the record lists three replicas", async () => (await listed()).length === 3);

@@ -194,8 +194,8 @@ export class Cluster {
       },
     };
     const service = { token: "sweep", names: ["sweep"], peers: names.map(urlOf) };
-    const withoutBucket = { backup: undefined, prepared: undefined, record: undefined };
-    const { createRecovery } = await prepareRecovery({ ...withoutBucket, secrets: [], isReplica: true, signal: NEVER });
-    return autopilotAndJoining({ network, replica: { service, bootstrap: true, maxVoters: 7, isStandalone: false }, createRecovery });
+    const replica = { service, bootstrap: true, ephemeral: true, failover: false, maxVoters: 7, isStandalone: false };
+    const { createRecovery } = await prepareRecovery({ prepared: undefined, record: undefined, secrets: [], replica, signal: NEVER });
+    return autopilotAndJoining({ network, replica, createRecovery });
   }
 }

@@ -1,15 +1,14 @@
 /** Starts of a member that an operator has configured. */
 import assert from "node:assert/strict";
-import { takeOver, writeFounder } from "../../../../src/add-ons/offline/index.ts";
+import { takeOver } from "../../../../src/add-ons/offline/index.ts";
 import * as api from "../../../../src/api/index.ts";
 import { needsTakeover } from "../../../../src/embed/instance/take-over.ts";
 import { readSpared } from "../../../../src/server/directory/spared-files.ts";
-import type { FoundingSite } from "../../../../src/server/member/add-ons.contract.ts";
 import { ROOT } from "../../../support/faulty-code.ts";
 import { readPacked } from "../../../support/packed-directory.ts";
 import { DATA, Image, LOG, urlOf } from "../machine.ts";
 import { AS_ROOT, type Cluster, type Flags, NEVER, THREE } from "./cluster.ts";
-import { assertKept, damageLog, MEMBER, type StartScenario, saveBackup, usedCluster } from "./scenario.ts";
+import { assertKept, damageLog, MEMBER, type StartScenario, usedCluster } from "./scenario.ts";
 
 const ALONE: Flags = { names: ["a"] };
 const OTHERS = ["b", "c"];
@@ -108,25 +107,15 @@ function added(plans: StartScenario["plans"], ...deleted: string[]): StartScenar
   };
 }
 
-/** `--backup-restore auto`, with a backup in memory in place of the bucket. */
-function restored(plans: StartScenario["plans"], leave: (cluster: Cluster) => Promise<void>): StartScenario {
+/** An empty member with a backup, whose `init` comes at its second look. */
+function initialized(): StartScenario {
   return {
-    plans,
-    async prepare(cluster) {
-      await usedCluster(cluster, ALONE);
-      await saveBackup(cluster);
-      await cluster.stop("a");
-      await leave(cluster);
-    },
+    plans: ["clear restore", "found"],
+    prepare: async (cluster) => cluster.replaceImage("a", new Image()),
     run(cluster) {
-      const bytes = cluster.facts.backup as Uint8Array;
-      const source = { sizeBytes: bytes.length, read: async (at: number, length: number) => bytes.slice(at, at + length) };
-      const restore = async ({ begin, config, deps }: FoundingSite): Promise<boolean> => {
-        await begin();
-        await writeFounder({ source }, { ...config, ...deps });
-        return true;
-      };
-      return cluster.serve(["a"], { ...ALONE, addOns: () => ({ restorer: { url: "file:///backup", signal: NEVER, restore } }) });
+      let looks = 0;
+      const foundingGate = { signal: NEVER, obstacle: async () => (looks++ === 0 ? "run init" : undefined) };
+      return cluster.serve(["a"], { ...ALONE, addOns: () => ({ foundingGate }) });
     },
   };
 }
@@ -184,11 +173,7 @@ export const MEMBER_SCENARIOS: Readonly<Record<string, StartScenario>> = {
       cluster.facts.isForced = true;
     },
   },
-  "an automatic restore": restored(["restore", "restart"], async (cluster) => cluster.replaceImage("a", new Image())),
-  "an interrupted restore": restored(["clear restore", "restore", "restart"], async ({ disk }) => {
-    await disk.remove(`${MEMBER}/identity`);
-    await disk.makeDirectory(`${MEMBER}/restore-by-member`);
-  }),
+  "a wait for init": initialized(),
   "a takeover from etcd": {
     plans: ["take-over", "restart"],
     async prepare(cluster) {

@@ -7,7 +7,7 @@ const { START_SCENARIOS, sweepStart } = await loadStartSweep([]);
 
 /** A new plan does not compile until it is here, and then needs a scenario. */
 const PLANS: Record<Exclude<PlanName, "wait" | "prepare" | "reject">, true> = {
-  ...{ found: true, join: true, heal: true, restart: true, force: true, restore: true, "take-over": true },
+  ...{ found: true, join: true, heal: true, restart: true, force: true, "take-over": true },
   ...{ "clear restore": true, "clear former-member": true },
   ...{ "recover begin": true, "recover save": true, "recover give-up": true, "recover found": true },
 };

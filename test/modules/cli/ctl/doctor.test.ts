@@ -1,5 +1,5 @@
 /** `holdfastctl doctor` against real members: healthy, degraded, secured, and beside etcd. */
-import { existsSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { existsSync, mkdtempSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
@@ -20,6 +20,7 @@ import { replace } from "../../../support/replacing.ts";
 import { holdfastKind, memberFlags, ServerProcess, untilServing } from "../../../support/server-process.ts";
 import { eventually } from "../../../support/waiting.ts";
 import { memberWithUsers } from "../../console/users.ts";
+import { archived, utl } from "../../continuous-backup/support.ts";
 import { runCtl } from "./support.ts";
 
 interface Output {
@@ -297,11 +298,18 @@ describe("holdfastctl doctor", { timeout: 180_000 }, () => {
   });
 
   it("reports the error of a continuous backup until its destination works", async () => {
-    const obstacle = file("archive", "not a directory");
-    await using server = await single({ backupUrl: pathToFileURL(join(obstacle, "cluster")).href, backupRestore: "off" });
+    const obstacle = file("archive", "");
+    const backupUrl = pathToFileURL(join(obstacle, "cluster")).href;
+    rmSync(obstacle);
+    await utl("init", backupUrl);
+    await using server = await single({ backupUrl });
+    await archived(server);
+    renameSync(obstacle, `${obstacle}-away`);
+    file("archive", "not a directory");
     const { revision } = await server.client.put("saved", "");
     expect((await until(["backup-failing"], server.clientUrls)).findings[0]?.summary).toContain("archive");
     rmSync(obstacle);
+    renameSync(`${obstacle}-away`, obstacle);
     await until([], server.clientUrls);
     const recovered = { failing: false, revision, lastError: { message: expect.stringContaining("archive") } };
     await expect.poll(() => doctor(server.clientUrls), { timeout: 60_000 }).toMatchObject({ backup: recovered });

@@ -394,7 +394,6 @@ export interface SettingInputs {
   readonly standby?: boolean | undefined;
   readonly leaderPriority?: number | undefined;
   readonly backupUrl?: string | undefined;
-  readonly backupRestore?: "auto" | "off" | undefined;
   readonly backupIdentityFile?: string | undefined;
   readonly backupUploadInterval?: string | number | undefined;
   readonly backupRetention?: string | number | undefined;
@@ -406,7 +405,6 @@ export interface SettingInputs {
   readonly failoverLease?: string | number | undefined;
   readonly recoveryVolumeTimeout?: string | number | undefined;
   readonly backupRecordUrl?: string | undefined;
-  readonly backupAdopt?: string | undefined;
   readonly clusterSecretFile?: string | undefined;
   readonly clusterSecret?: string | undefined;
   readonly allowPlaintext?: "all" | "clients" | "none" | undefined;
@@ -503,7 +501,6 @@ export interface JoinConfig extends Omit<EtcdConfig, DecidedSetting> {
   readonly maxVoters?: number | undefined;
   readonly address?: string | undefined;
   readonly leaveOnClose?: boolean | "statefulset" | (() => boolean | Promise<boolean>) | undefined;
-  readonly shrinkOnClose?: boolean | undefined;
   readonly credentials?: Credentials | undefined;
 }
 export interface StartOptions {
