@@ -155,7 +155,7 @@ test("a cluster with users, a backup, a limit, a collection and jobs upgrades an
       await expectLimitEnforced(cluster.urls);
       expect(new Set(await hashesOf(cluster)).size).toBe(1);
     }
-    await eventually("this build has claimed the backup", () => existsSync(join(backup, "owner")), DEADLINE_MS);
+    await eventually("this build has claimed the backup", () => existsSync(join(backup, "cluster-record")), DEADLINE_MS);
     await load.compact();
   }
 

@@ -26,7 +26,10 @@ describe("the server's settings of the newest release", () => {
   const { settings: all, formerFlags } = settings();
   // The changelog's step for a setting that needed `--backup-restore auto` is to remove that.
   const released: ReleasedSetting[] = JSON.parse(
-    JSON.stringify(all.filter(({ flag }) => !REMOVED_SETTINGS.includes(flag))).replace(/"--backup-restore=auto",|\\"backup-restore\\":\\"auto\\",/g, ""),
+    JSON.stringify(all.filter(({ flag }) => !REMOVED_SETTINGS.includes(flag))).replace(
+      /"--backup-restore=auto",|\\"backup-restore\\":\\"auto\\",/g,
+      "",
+    ),
   );
   /** What a member is started with, under the setting's own name; or what was said instead. */
   const taken = async ({ flag, key }: ReleasedSetting, given: Given): Promise<unknown> => {

@@ -12,7 +12,7 @@ export async function useLazyFeatures(folder) {
   const options = { onWarning: (code, text) => warnings.push(text) };
   const listenClientUrls = ["http://127.0.0.1:0"];
   const backupUrl = pathToFileURL(folder + "/backup").href;
-  const replica = await joinCluster({ dataDir: folder + "/replica", listenClientUrls, console: "on", threads: 1, backupUrl }, options);
+  const replica = await joinCluster({ dataDir: folder + "/replica", listenClientUrls, console: "on", threads: 1, backupUrl, bootstrap: true }, options);
   await replica.client.auth.addUser("jane", "a password");
   assert.match(await replica.metrics.registry.metrics(), /etcd_server_has_leader/);
   const page = await fetch(replica.clientUrls[0] + "/console/", { signal: AbortSignal.timeout(30_000) });

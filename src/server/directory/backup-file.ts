@@ -28,8 +28,10 @@ export type Standing = "accepted" | "presumed" | "released" | "rejected";
 export interface BackupFile {
   /** The last backup URL at which the store has served. */
   readonly url?: string | undefined;
-  /** It holds for that URL and, if it names one, for that store. */
-  readonly verdict?: { readonly url: string; readonly store?: string | undefined; readonly standing: Standing } | undefined;
+  /** It holds for that URL, and for the record and the store if it names them. */
+  readonly verdict?:
+    | { readonly url: string; readonly recordUrl?: string; readonly store?: string; readonly standing: Standing }
+    | undefined;
 }
 
 const FILE = "backup";

@@ -52,7 +52,7 @@ afterAll(async () => {
 
 function start(ordinal: number, ...more: readonly string[]): ServerProcess {
   const flags = [
-    ...["join", [0, 1, 2].map(peerUrl).join(","), `--kubernetes=${join(root, "account")}`],
+    ...["join", [0, 1, 2].map(peerUrl).join(","), `--kubernetes=${join(root, "account")}`, "--bootstrap"],
     ...["--name", `holdfast-${ordinal}`, "--data-dir", volume(ordinal)],
     ...["--listen-client-urls", clientUrl(ordinal), "--advertise-client-urls", clientUrl(ordinal)],
     ...["--listen-peer-urls", peerUrl(ordinal), "--initial-advertise-peer-urls", peerUrl(ordinal), ...more],
@@ -163,12 +163,12 @@ it("a StatefulSet founds, loses volumes, grows to five and shrinks again, and ke
   expect(await holds(0, "with five")).toBe(true);
 });
 
-it("reads HOLDFAST_SHRINK_ON_CLOSE", async () => {
+it("rejects HOLDFAST_SHRINK_ON_CLOSE with its step", async () => {
   prepareBuild();
   const server = new ServerProcess(holdfastKind(SERVER), ["join", peerUrl(0)], join(root, "log-shrink"), {
-    HOLDFAST_SHRINK_ON_CLOSE: "no",
+    HOLDFAST_SHRINK_ON_CLOSE: "false",
   });
-  await eventually("the value is rejected", () => server.output().includes('HOLDFAST_SHRINK_ON_CLOSE must be true or false, not "no"'));
+  await eventually("the value is rejected", () => server.output().includes("HOLDFAST_SHRINK_ON_CLOSE no longer exists. Set ephemeral"));
   expect((await server.ended).code).toBe(2);
 });
 
@@ -177,7 +177,7 @@ it("with HOLDFAST_ROOT_PASSWORD, serves no client before authentication is enabl
   const port = await freePorts(2);
   const [client, peer] = [`http://127.0.0.1:${port}`, `http://127.0.0.1:${port + 1}`];
   const flags = [
-    ...["join", peer, "--data-dir", join(root, "password"), "--bcrypt-cost=12"],
+    ...["join", peer, "--bootstrap", "--data-dir", join(root, "password"), "--bcrypt-cost=12"],
     ...["--listen-client-urls", client, "--advertise-client-urls", client],
     ...["--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer],
   ];
@@ -202,7 +202,7 @@ it("exits before it serves an open port, or joins through a list of one other pe
   let runs = 0;
   const run = (founder: string, listenClient: string, listenPeer: string, environment = {}): ServerProcess => {
     const flags = [
-      ...["join", founder, "--data-dir", join(root, "open"), "--bcrypt-cost=4"],
+      ...["join", founder, "--bootstrap", "--data-dir", join(root, "open"), "--bcrypt-cost=4"],
       ...["--listen-client-urls", listenClient, "--advertise-client-urls", client],
       ...["--listen-peer-urls", listenPeer, "--initial-advertise-peer-urls", peer],
     ];

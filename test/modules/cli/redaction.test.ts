@@ -5,8 +5,11 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { inspect, promisify } from "node:util";
 import { expect, it, onTestFinished } from "vitest";
+import { silentLogger } from "../../../src/base/logger.ts";
+import { systemDisk } from "../../../src/base/system/disk.ts";
 import { shownWords } from "../../../src/base/text/redaction.ts";
-import { type JoinConfig, joinCluster } from "../../../src/index.ts";
+import { type JoinConfig, joinCluster, startEtcd } from "../../../src/index.ts";
+import { presumedAt, writeBackupFile } from "../../../src/server/directory/backup-file.ts";
 import { prepareBuild, SERVER } from "../../support/built.ts";
 import { freePorts } from "../../support/free-ports.ts";
 import { Program } from "../../support/program.ts";
@@ -48,13 +51,19 @@ it("a server's log, metrics and debug pages have no secret", { timeout: 120_000 
     ETCD_ROOT_PASSWORD: MARK,
     ETCD_DISCOVERY_USER: `user:${MARK}`,
     ETCD_BACKUP_URL: `s3://private-bucket?region=r&endpoint=${bucket}`,
-    ETCD_BACKUP_RESTORE: "off",
     AWS_ACCESS_KEY_ID: "id",
     AWS_SECRET_ACCESS_KEY: MARK,
     AWS_EC2_METADATA_DISABLED: "true",
   };
   const flags = [SERVER, `--listen-client-urls=${client}`, `--advertise-client-urls=${client}`, `--listen-peer-urls=${peer}`];
   const more = ["--log-level=debug", "--allow-plaintext=clients", "--discovery-password", MARK];
+  // The store was accepted, and its bucket has failed since.
+  const { ETCD_BACKUP_URL: url } = env;
+  await (await startEtcd({ dataDir: join(cwd, "default.etcd"), listenClientUrls: [], listenPeerUrls: [] })).close();
+  await writeBackupFile(
+    { config: { dataDirectory: join(cwd, "default.etcd"), walDirectory: "" }, deps: { disk: systemDisk(), logger: silentLogger } },
+    presumedAt(url),
+  );
   const server = new Program([process.execPath, ...flags, ...more], { cwd, env });
   onTestFinished(async () => {
     await server.kill();

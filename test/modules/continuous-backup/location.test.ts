@@ -10,7 +10,7 @@ describe("a backup with a symbolic link", { timeout: 60_000 }, () => {
     await using site = new Site();
     if (state === "exists") mkdirSync(site.path("data/backup"), { recursive: true });
     symlinkSync("data/backup", site.bucket);
-    await expect(site.start("data", { backupUrl: `${site.url}/app` })).rejects.toThrow(INSIDE);
+    await expect(site.startUninitialized("data", { backupUrl: `${site.url}/app` })).rejects.toThrow(INSIDE);
   });
 
   it("is rejected if the data directory links to its parent", async () => {

@@ -16,7 +16,7 @@ import { get, put, startCluster, text } from "../../support/cluster.ts";
 import { ManualClock } from "../../support/manual-clock.ts";
 import { eventually } from "../../support/waiting.ts";
 import { recordingIo } from "../cli/ctl/support.ts";
-import { archived, backup, rangesOf, Site, stateOfMember } from "./support.ts";
+import { archived, backup, rangesOf, Site, stateOfMember, utl } from "./support.ts";
 
 const HOUR_MS = 3_600_000;
 
@@ -61,16 +61,17 @@ it("uploads no plain text to an encrypted timeline from a member without a recip
   expect(await site.restored(["--identity", site.path("key")])).toEqual(await stateOfMember(member));
 });
 
-it("does not take a test restore for the cluster that kept running", async () => {
+it("does not choose between a replaced store that keeps writing and its successor", async () => {
   await using site = new Site();
   const production = await site.start("production");
   await put(production, "key", "old");
   await archived(production);
   const timeline = timelineOf(lastChanges(site));
-  await backup("restore", site.url, "--data-dir", site.path("drill"));
+  await backup("restore", site.url, "--data-dir", site.path("drill"), "--replace");
   const drill = await site.start("drill");
   await archived(drill);
   await drill.close();
+  // It has not read the record again yet.
   await put(production, "key", "new");
   await archived(production);
 
@@ -86,7 +87,7 @@ it("restore-prefix overwrites and deletes nothing for a time that the backup has
   for (const key of ["app/changed", "app/deleted"]) await put(member, key, "old");
   await archived(member);
   await member.close();
-  member = await site.start("data", { backupUrl: "", listenClientUrls: ["http://127.0.0.1:0"] });
+  member = await site.start("data", { backupUrl: "none", listenClientUrls: ["http://127.0.0.1:0"] });
   for (const key of ["app/changed", "app/created"]) await put(member, key, "new");
   await member.client.delete("app/deleted");
   const run = async (...flags: readonly string[]): Promise<{ status: number; stderr: string }> => {
@@ -145,6 +146,7 @@ it("aborts an upload that delays a compaction once the memory is nearly full", a
 
 it("lets a follower take over when the bucket has only an earlier cluster with the same identity", async () => {
   await using site = new Site();
+  await utl("init", site.url);
   const cluster = await startCluster(["a", "b", "c"], { backupUrl: site.url, electionTimeout: 1000 });
   try {
     const first = await cluster.leader();
@@ -156,7 +158,7 @@ it("lets a follower take over when the bucket has only an earlier cluster with t
     const renamed = objectAt(timelineOf(last), { ...last, index: 1e6, revision: 1e6 }, "changes");
     renameSync(join(site.bucket, last.path), join(site.bucket, renamed.path));
     // The leader does not upload, like one that runs etcd.
-    await Promise.all(["a", "b"].map((name) => cluster.start(name, { backupUrl: "" })));
+    await Promise.all(["a", "b"].map((name) => cluster.start(name, { backupUrl: "none" })));
     const leader = await cluster.leader();
     await (await cluster.start("c")).ready;
     await eventually("a write", () => put(leader, "key", "new"));

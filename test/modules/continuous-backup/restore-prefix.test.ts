@@ -160,7 +160,7 @@ it.each(["the deletion of its queue", "a discard, while the next job runs"])(
 );
 
 describe("restore-prefix of jobs whose end the backup lacks", () => {
-  const UNSAVED = { backupUrl: "", listenClientUrls: ["http://127.0.0.1:0"] };
+  const UNSAVED = { backupUrl: "none", listenClientUrls: ["http://127.0.0.1:0"] };
 
   /** The backup ends with two waiting jobs. Returns its last revision. */
   async function saveJobs(site: Site): Promise<number> {

@@ -2,7 +2,8 @@
 import { execFileSync } from "node:child_process";
 import { cpSync, existsSync, readdirSync, readFileSync, renameSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { describe, expect, it } from "vitest";
+import { describe, expect, it, vi } from "vitest";
+import { FileBucket } from "../../../src/add-ons/continuous-backup/bucket/file-bucket.ts";
 import { parsePath } from "../../../src/add-ons/continuous-backup/format/names.ts";
 import * as api from "../../../src/api/index.ts";
 import type { EtcdServer } from "../../../src/embed/start-etcd.ts";
@@ -14,7 +15,7 @@ import { ProcessCluster } from "../../support/process-cluster.ts";
 import { etcdKind } from "../../support/server-process.ts";
 import { eventually, sleep } from "../../support/waiting.ts";
 import { contentOf, fill } from "../cli/utl/support.ts";
-import { archived, backup, type KeyState, rangesOf, Site, stateOfMember, toRevision } from "./support.ts";
+import { archived, backup, type KeyState, rangesOf, runPrinted, Site, stateOfMember, toRevision, utl } from "./support.ts";
 
 async function compact(member: EtcdServer): Promise<void> {
   await member.services.kv.compact(api.CompactionRequest.create({ revision: member.server.store.revision, physical: true }), {});
@@ -46,7 +47,9 @@ describe("a restore", () => {
     expect((await maintenance.alarm(api.AlarmRequest.create(), {})).alarms).toHaveLength(1);
     await member.close();
 
-    expect(await backup("restore", site.url, "--data-dir", site.path("new"), "--bump-revision", "0")).toMatchObject({ status: 0 });
+    expect(await backup("restore", site.url, "--data-dir", site.path("new"), "--replace", "--bump-revision", "0")).toMatchObject({
+      status: 0,
+    });
     const restored = await site.start("new");
     expect(await contentOf(restored)).toEqual({ ...before, alarms: [] });
     expect((await restored.services.auth.userList(api.AuthUserListRequest.create(), {})).users).toEqual(["kept"]);
@@ -241,6 +244,7 @@ describe("an encrypted backup", () => {
 describe("the uploader", () => {
   it("continues one timeline without a gap when the leader changes", async () => {
     await using site = new Site();
+    await utl("init", site.url);
     const cluster = await startCluster(["a", "b", "c"], { backupUrl: site.url });
     try {
       await archived(await cluster.leader());
@@ -264,7 +268,7 @@ describe("the uploader", () => {
 
   it("names its URL and error in the metrics, unless there are users or a cluster secret", async () => {
     await using site = new Site();
-    writeFileSync(site.bucket, "");
+    using _ = vi.spyOn(FileBucket.prototype, "put").mockRejectedValue(new Error(`${site.directory} is full`));
     const failing = async (name: string, config = {}): Promise<EtcdServer> => {
       const member = await site.start(name, config);
       await eventually("the failure is reported", () => member.server.backupStatus?.failing);
@@ -333,12 +337,14 @@ describe("the uploader", () => {
     const original = await site.start("original");
     const [, theirs] = await writeEach(original, ["original", "same"]);
     await original.close();
-    const unseen = await site.start("copy", { backupUrl: "" });
+    const unseen = await site.start("copy", { backupUrl: "none" });
     for (const [at, value] of ["copy", "same", "more"].entries()) await put(unseen, `key-${at % 2}`, value);
     await unseen.close();
     const copy = await site.start("copy");
     await archived(copy);
     expect(new Set((await rangesOf(site.url)).map(({ timeline }) => timeline)).size).toBe(2);
+    await expect(site.restored()).rejects.toThrow("--timeline");
+    await runPrinted(/`(holdfastutl .*?)`/.exec(await site.reported("also has data"))?.[1] as string);
     expect(await site.restored()).toEqual(await stateOfMember(copy));
     expect(await site.restored(toRevision(theirs as KeyState))).toEqual(theirs);
   });

@@ -10,7 +10,7 @@ const ALL = [0, 1, 2];
 
 it("serves throughout, on old and empty disks, and then backs up the earlier writes too", LONG, async () => {
   const deployment = await Deployment.create();
-  const config = backupIn(deployment);
+  const config = { ...backupIn(deployment), ephemeral: true, backupFlushTimeout: "1m" };
   const url = config.backupUrl as string;
   const replicas = await Promise.all(ALL.map((at) => deployment.start(at, ALL)));
   let { revision } = await (replicas[0] as Replica).client.put("before", "saved");

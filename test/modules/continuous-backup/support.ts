@@ -126,7 +126,7 @@ export class Site implements AsyncDisposable {
   /** Does not wait until the member is ready. A new directory starts empty, in the place of any other store. */
   async launch(dataDir: string, config: EtcdConfig = {}): Promise<EtcdServer> {
     const { backupUrl = this.url } = config;
-    if (backupUrl !== "" && !existsSync(this.path(dataDir))) await utl("init", backupUrl, "--replace");
+    if (backupUrl.includes("://") && !existsSync(this.path(dataDir))) await utl("init", backupUrl, "--replace");
     return this.launchUninitialized(dataDir, config);
   }
 

@@ -13,7 +13,7 @@ import { threadedCodec } from "../../../src/storage/backend/segments/codec.ts";
 import { put } from "../../support/cluster.ts";
 import { eventually } from "../../support/waiting.ts";
 import { recordingIo } from "../cli/ctl/support.ts";
-import { archived, backup, Site, stateOfMember, timelinesOf } from "./support.ts";
+import { archived, backup, runPrinted, Site, stateOfMember, timelinesOf } from "./support.ts";
 
 const HOUR_MS = 3_600_000;
 
@@ -28,6 +28,16 @@ async function run(site: Site, name: string, config: EtcdConfig = {}): Promise<{
   await archived(member);
   await member.close();
   return { timeline: (await timelinesOf(site.url)).at(-1)?.timeline as string, early: ["--to-revision", String(revision)] };
+}
+
+/** Runs a store that first waits for `backup promote`. */
+async function promoted(site: Site, name: string, config: EtcdConfig = {}): Promise<EtcdServer> {
+  const member = await site.launch(name, config);
+  await runPrinted(await site.reported("--store"));
+  await member.ready;
+  await put(member, "promoted", "");
+  await archived(member);
+  return member;
 }
 
 async function restore(site: Site, name: string, flags: readonly string[] = []): Promise<void> {
@@ -56,7 +66,7 @@ it("backup delete protects the unrelated timeline that was written last, and del
   await using site = new Site();
   const production = await run(site, "production");
   const other = await run(site, "other", { initialClusterToken: "other" });
-  await run(site, "production");
+  await promoted(site, "production");
   expect((await backup("delete", site.url, "--timeline", production.timeline)).stderr).toContain("has the newest state");
   expect(await backup("delete", site.url, "--timeline", other.timeline)).toMatchObject({ status: 0 });
 });
@@ -156,7 +166,7 @@ describe("the retention", () => {
   it("deletes the timeline before --force-new-cluster", async () => {
     await using site = new Site();
     await run(site, "data");
-    await run(site, "data", { forceNewCluster: true });
+    await promoted(site, "data", { forceNewCluster: true });
     expect(await statesOf(site)).toEqual(["expiring", "current"]);
   });
 
@@ -190,34 +200,33 @@ describe("a restore without --timeline", { timeout: 60_000 }, () => {
     expect(await runTool(utlTool, ["snapshot", "restore", site.path("restored.db"), "--data-dir", site.path(name)], io, io)).toBe(0);
   }
 
-  it("takes a cluster that was restored from an older snapshot file only once it is promoted", async () => {
+  it("takes a cluster that was restored from an older snapshot file, and promoted", async () => {
     await using site = new Site();
     await restoreThroughFile(site, "new", (await run(site, "old")).early);
-    const { timeline } = await run(site, "new");
-    await expect(site.restored()).rejects.toThrow("--timeline");
-    await backup("promote", site.url, "--timeline", timeline);
-    const member = await site.start("new");
-    await archived(member);
+    const member = await promoted(site, "new");
     expect((await site.restored()).contents).toBe((await stateOfMember(member)).contents);
     expect(await statesOf(site)).toEqual(["kept", "current"]);
   });
 
-  it("does not take such a cluster while the earlier one still runs, even if that is idle", async () => {
-    await using site = new Site();
-    await restoreThroughFile(site, "drill", (await run(site, "production")).early);
-    await run(site, "drill");
-    await site.start("production");
-    await eventually("both are current", async () => (await statesOf(site)).join() === "current,current");
-    await expect(site.restored()).rejects.toThrow("--timeline");
-  });
-
-  it("takes a cluster that started empty only after it has run for its retention", async () => {
+  it("takes a cluster that started empty after `init --replace`, and keeps the one before", async () => {
     await using site = new Site();
     await run(site, "old");
     await run(site, "empty");
-    await expect(site.restored()).rejects.toThrow("--timeline");
     await outlastRetention(site, "empty");
     expect((await site.restored()).contents).toMatch(/^3 keys/);
     expect(await statesOf(site)).toEqual(["kept", "current"]);
+  });
+
+  it.for([
+    [{ isRecovered: true }, "takes"],
+    [{ isRecovered: true, isGuest: true }, "does not take"],
+    [{}, "does not take"],
+  ] as const)("in an archive of 0.10.0, with the origin %j, %s the later of two unrelated timelines", async ([fields, outcome]) => {
+    await using site = new Site();
+    await run(site, "old");
+    const path = `${(await run(site, "new")).timeline}/origin`;
+    const chunks = encodeObject({ path, origin: { ancestors: [], replaces: {}, ...fields } }, [], { codec: threadedCodec });
+    writeFileSync(join(site.bucket, path), Buffer.concat(await Array.fromAsync(chunks)));
+    expect((await backup("restore", site.url, "--output", site.path("restored.db"))).status).toBe(outcome === "takes" ? 0 : 1);
   });
 });

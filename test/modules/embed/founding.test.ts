@@ -72,8 +72,7 @@ it("replicas that are restored from one backup form one cluster with its data", 
 it("a restored replica keeps its data when old disks return on which its id is removed", LONG, async () => {
   const deployment = await Deployment.create();
   const warnings: string[] = [];
-  const start = (at: number): Promise<Replica> =>
-    deployment.start(at, PEERS, {}, { onWarning: (code) => warnings.push(`${at} ${code}`) });
+  const start = (at: number): Promise<Replica> => deployment.start(at, PEERS, {}, { onWarning: (code) => warnings.push(`${at} ${code}`) });
   // Each restore gives the founder the same member id and cluster id.
   await restore(deployment, "old", [0]);
   const [removed, ...stale] = await Promise.all([start(0), start(1), start(2)]);

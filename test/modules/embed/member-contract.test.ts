@@ -58,7 +58,7 @@ async function startEtcd({ dataDir, peer }: Place, config: EtcdConfig = {}, opti
 }
 
 async function joinCluster({ dataDir, peer }: Place, config: EtcdConfig = {}, options: JoinOptions = {}): Promise<EtcdServer> {
-  const cluster = peer && { peers: peer.urls, address: peer.urls[peer.at] };
+  const cluster = peer && { peers: peer.urls, address: peer.urls[peer.at], bootstrap: true };
   return closedAfterTest(await holdfast.joinCluster({ dataDir, ...cluster, ...config }, options));
 }
 
@@ -69,7 +69,7 @@ async function joinAsWorker(place: Place, config: EtcdConfig = {}, options: Join
     // The host may never become ready, and it may reject the configuration.
     let isSettled = false;
     const host = holdfast.joinCluster(
-      { dataDir: place.dataDir, peers: place.peer?.urls, address: place.peer?.urls[place.peer.at], ...config },
+      { dataDir: place.dataDir, peers: place.peer?.urls, address: place.peer?.urls[place.peer.at], bootstrap: true, ...config },
       { signal: ending.signal, onWarning: options.onWarning },
     );
     const settled = Promise.allSettled([host]).finally(() => {

@@ -90,12 +90,12 @@ it.each(["no", "another"])("a process with a backup and %s port does not take th
 
 it("a script that takes over names the options that are now off", async () => {
   const deployment = await Deployment.create();
-  const app = await joined(deployment, { ...backupOf(deployment), maxTxnOps: 500 });
+  const app = await joined(deployment, { ...portOf(deployment), maxTxnOps: 500 });
   const script = await joined(deployment, {});
   expect(script.warnings).toEqual([]);
   await app.replica.close();
   await script.replica.client.put("a", "1");
-  expect(script.warnings).toEqual([expect.stringContaining("in effect: backupUrl, maxTxnOps;")]);
+  expect(script.warnings).toEqual([expect.stringContaining("in effect: listenClientUrls, maxTxnOps;")]);
 });
 
 it("a host that is too old to publish its options is reported", async () => {
@@ -156,7 +156,13 @@ describe("a process that lacks an option of the last host", () => {
 it("a script does not create a store in the directory of a replica that was waiting for its peers", async () => {
   const deployment = await Deployment.create();
   // Without the option `address`, which would make the script fail.
-  const config = { peers: undefined, address: undefined, dns: deployment.address(0).replace("127.0.0.1", "localhost"), insecure: true };
+  const config = {
+    peers: undefined,
+    address: undefined,
+    dns: deployment.address(0).replace("127.0.0.1", "localhost"),
+    insecure: true,
+    ephemeral: false,
+  };
   const replica = await deployment.waiting(0, [], "1 of the 3", { ...config, bootstrapExpect: 3 });
   const statuses: string[] = [];
   const onStatus = (status: string): void => void statuses.push(status);

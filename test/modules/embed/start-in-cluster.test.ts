@@ -103,7 +103,7 @@ it("a voter that leaves for good waits out a time without a leader", { timeout: 
     startInCluster(
       { name: `w${at}`, dataDir: join(root, `w${at}`), listenPeerUrls: [url(at)], listenClientUrls: [url(2 + at)] },
       {},
-      { founders: [url(0), url(1)] },
+      { founders: [url(0), url(1)], bootstrap: true },
     );
   const members = await Promise.all([start(0), start(1)]);
   try {

@@ -249,7 +249,8 @@ it("without failover, an idle replica adds no versions to a versioned bucket", L
   const deployment = await Deployment.create();
   const replica = await deployment.join({ ...backupIn(deployment), backupRecordUrl: s3.url });
   await archived(replica);
-  const count = (method: string): number => s3.requests.filter((one) => one.method === method && one.key === "prefix/cluster-record").length;
+  const count = (method: string): number =>
+    s3.requests.filter((one) => one.method === method && one.key === "prefix/cluster-record").length;
   const [reads, writes] = [count("GET"), count("PUT")];
   await eventually("three heartbeats are due", () => count("GET") >= reads + 3);
   expect(count("PUT")).toBe(writes);

@@ -11,7 +11,8 @@ import type { Released } from "./released.ts";
 export async function makeInSyncService(released: Released, directory: string): Promise<[PackedFiles, InSyncHolds]> {
   const { joinCluster } = await released.built<typeof Holdfast>("index");
   const clock = clockAt(() => 0.5);
-  const start = (replica: number): Promise<Holdfast.Replica> => joinCluster({ ...inSyncConfig(directory, replica), ...AUTOMATIC_RESTORE, clock });
+  const start = (replica: number): Promise<Holdfast.Replica> =>
+    joinCluster({ ...inSyncConfig(directory, replica), ...AUTOMATIC_RESTORE, clock });
   const listed = async (): Promise<readonly string[]> => (await recordIn(`${directory}/bucket`)).inSync ?? [];
   const [first, second, lagging] = await Promise.all([start(1), start(2), start(3)]);
   await eventually("the record lists three replicas", async () => (await listed()).length === 3);

@@ -14,7 +14,8 @@ export async function makeRecoveredService(released: Released, directory: string
   const { joinCluster } = await released.built<typeof Holdfast>("index");
   const { WorkQueue } = await released.built<typeof Concurrency>("client/concurrency/index");
   const clock = clockAt(() => 0.5);
-  const start = (replica: number): Promise<Holdfast.Replica> => joinCluster({ ...failoverConfig(directory, replica), ...AUTOMATIC_RESTORE, clock });
+  const start = (replica: number): Promise<Holdfast.Replica> =>
+    joinCluster({ ...failoverConfig(directory, replica), ...AUTOMATIC_RESTORE, clock });
   const [survivor, ...lost] = await Promise.all([start(1), start(2), start(3)]);
   await eventually("three replicas vote, and failover is active", async () => {
     const voters = (await survivor.client.cluster.members()).filter(({ isLearner }) => !isLearner);

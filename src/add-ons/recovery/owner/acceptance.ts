@@ -10,14 +10,14 @@
 import { EMPTY_BYTES, utf8Text } from "../../../base/bytes/bytes.ts";
 import { EtcdError } from "../../../base/errors.ts";
 import type { MemberId } from "../../../base/ids.ts";
-import { placeOf } from "../../../config/backup-settings.ts";
+import { type BucketAddress, placeOf } from "../../../config/backup-settings.ts";
 import { CallDeadline } from "../../../server/calls/call-deadline.ts";
 import { type BackupFile, readBackupFile, type Standing, writeBackupFile } from "../../../server/directory/backup-file.ts";
 import type { UploadContext } from "../../continuous-backup/upload/context.ts";
 import { nameBeforeIdentity, storeNameOf } from "./provenance.ts";
 
 export interface StandingReport {
-  /** See {@link placeOf}. */
+  /** Of the backup and the record. */
   readonly place: string;
   readonly standing: Standing | undefined;
   readonly isServing: boolean;
@@ -30,24 +30,29 @@ export class Acceptance {
   /** Resolves when the file is read. */
   readonly loaded: Promise<void>;
   readonly #context: UploadContext;
+  readonly #recordUrl: string;
+  readonly #place: string;
   #file: BackupFile = {};
   /** The file's text, once it is known to be durable. */
   #saved: string | undefined;
   #writing: Promise<boolean> = Promise.resolve(true);
 
-  constructor(context: UploadContext) {
+  constructor(context: UploadContext, record: BucketAddress) {
     this.#context = context;
+    this.#recordUrl = record.url;
+    this.#place = `${placeOf(context.config.address)} ${placeOf(record)}`;
     this.loaded = readBackupFile(context.member).then((file = {}) => {
       this.#file = file;
       this.#saved = JSON.stringify(file);
     });
   }
 
-  /** The name under which the file's verdict was given, if that is about this store and URL. */
+  /** The name under which the file's verdict was given, if that is about this store and its URLs. */
   get name(): string | undefined {
     const { member, config } = this.#context;
-    const { url, store = storeNameOf(member) } = this.#file.verdict ?? {};
-    return url === config.address.url && [storeNameOf(member), nameBeforeIdentity(member)].includes(store) ? store : undefined;
+    const { url, recordUrl = this.#recordUrl, store = storeNameOf(member) } = this.#file.verdict ?? {};
+    const isHere = url === config.address.url && recordUrl === this.#recordUrl;
+    return isHere && [storeNameOf(member), nameBeforeIdentity(member)].includes(store) ? store : undefined;
   }
 
   get standing(): Standing | undefined {
@@ -55,14 +60,14 @@ export class Acceptance {
   }
 
   reportOf(isServing: boolean): StandingReport {
-    return { place: placeOf(this.#context.config.address), standing: this.standing, isServing };
+    return { place: this.#place, standing: this.standing, isServing };
   }
 
   /** False if it is not durable. The next call then repeats the write. */
   note(standing: Standing, store: string = storeNameOf(this.#context.member)): Promise<boolean> {
     const { member, config } = this.#context;
     const { url } = config.address;
-    this.#file = { url: standing === "rejected" ? this.#file.url : url, verdict: { url, store, standing } };
+    this.#file = { url: standing === "rejected" ? this.#file.url : url, verdict: { url, recordUrl: this.#recordUrl, store, standing } };
     this.#writing = this.#writing.then(async () => {
       const [file, text] = [this.#file, JSON.stringify(this.#file)];
       if (text !== this.#saved) this.#saved = (await writeBackupFile(member, file)) ? text : undefined;
@@ -97,7 +102,7 @@ export class Acceptance {
     const reports = await Promise.all(others.map(({ id }) => this.#ask(id)));
     return others.flatMap(({ isLearner }, at) => {
       const report = reports[at];
-      return report?.place === placeOf(this.#context.config.address) ? { ...report, isVoter: !isLearner } : [];
+      return report?.place === this.#place ? { ...report, isVoter: !isLearner } : [];
     });
   }
 

@@ -78,7 +78,7 @@ export class Ownership implements UploadOwner {
     this.#context = context;
     this.#settings = settings;
     this.#records = new RecordStore(settings.recordBucket, settings.record.address.url, member.deps, signal, settings.leaseMs);
-    this.#acceptance = new Acceptance(context);
+    this.#acceptance = new Acceptance(context, settings.record.address);
     this.#endStreams = endStreams;
     this.#allowReadsWithoutQuorum().catch((error: unknown) => member.shutdown.onError(error));
   }
