@@ -1,10 +1,8 @@
 /** Configurations of `joinCluster` that would expose, lose or split data do not serve. */
-import { existsSync, rmSync } from "node:fs";
+import { existsSync } from "node:fs";
 import { join } from "node:path";
-import { pathToFileURL } from "node:url";
 import { describe, expect, it } from "vitest";
-import { type Logger, silentLogger } from "../../../src/base/logger.ts";
-import { type JoinConfig, type Replica, startEtcd } from "../../../src/index.ts";
+import type { JoinConfig, Replica } from "../../../src/index.ts";
 import { issueClientCertificate } from "../../../src/net/tls/secret/client.ts";
 import { prepareBuild } from "../../support/built.ts";
 import { Deployment, LONG, read } from "./deployment.ts";
