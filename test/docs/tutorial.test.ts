@@ -4,9 +4,8 @@
  * names. A `console` fence has commands and their output.
  */
 import { execFile, spawn } from "node:child_process";
-import { randomBytes } from "node:crypto";
 import { once } from "node:events";
-import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout } from "node:timers/promises";
@@ -15,6 +14,7 @@ import { afterAll, beforeAll, describe, expect, it, onTestFinished } from "vites
 import { IS_FULL } from "../support/amounts.ts";
 import { prepareBuild, ROOT } from "../support/built.ts";
 import { freePorts } from "../support/free-ports.ts";
+import { eventually } from "../support/waiting.ts";
 
 let project: string;
 let page: string;
@@ -27,10 +27,17 @@ beforeAll(async () => {
   mkdirSync(join(project, "node_modules"));
   symlinkSync(ROOT, join(project, "node_modules/holdfast"), "junction");
   for (const [, name = "", code = ""] of page.matchAll(/```js\n\/\/ (\S+)\n([\s\S]*?)```/g)) writeFileSync(join(project, name), code);
-  writeFileSync(join(project, ".env"), `CLUSTER_SECRET=${randomBytes(32).toString("base64")}\n`);
+  await runLine("init");
 }, 120_000);
 
 afterAll(() => rmSync(project, { recursive: true, force: true }));
+
+/** Runs the page's shell line with that command of `holdfastutl`. */
+async function runLine(command: string): Promise<void> {
+  const line = new RegExp(`^.*npx holdfastutl ${command} .*$`, "m").exec(page)?.[0] ?? "false";
+  const script = line.replace("npx holdfastutl", '"$NODE" node_modules/holdfast/dist/cli/etcdutl.js');
+  await promisify(execFile)("sh", ["-ec", script], { cwd: project, env: { NODE: process.execPath }, timeout: 120_000 });
+}
 
 /** The commands that start with `prefix`, without it. */
 function commands(prefix: string): { args: string; output: string }[] {
@@ -92,10 +99,13 @@ describe("the tutorial", { timeout: 180_000 }, () => {
     if (!IS_FULL) return;
 
     rmSync(join(project, ".data"), { recursive: true });
-    const restored = await startAll();
+    const starting = startAll();
+    await eventually("a replica has locked its directory", () => existsSync(join(project, ".data/0/member")));
+    await runLine("recover");
+    const restored = await starting;
     await sendNext(1);
     const ends = await Promise.all(restored.map(({ stop }) => stop("SIGKILL")));
-    expect(ends.map(({ stderr }) => stderr).join("")).toMatch(/HOLDFAST_RECOVERED.*had stopped cleanly/);
+    expect(ends.map(({ stderr }) => stderr).join("")).toMatch(/HOLDFAST_RECOVERED/);
     expect(requests).toEqual([]);
   });
 });

@@ -36,6 +36,8 @@ const POLL_MS = 100;
 const FINISH_CALLS_MS = 5000;
 /** A start that takes longer emits a process warning, because most programs pass no logger. */
 const WARN_MS = 20_000;
+/** For a reason that names a command. Most programs pass no logger, and would not show it otherwise. */
+const COMMAND_WARN_MS = 2000;
 
 export interface SharedWorkerOptions extends Pick<Connection, "credentials" | "explain"> {
   readonly dataDirectory: string;
@@ -115,8 +117,7 @@ export class SharedWorkerTransport implements MemberTransport {
 
   /** Resolves immediately, because the member may start in another process. Calls wait for it. */
   async start(): Promise<void> {
-    const warn = (): void => this.#events.onWarning("HOLDFAST_JOIN_WAITING", `joinCluster is still waiting: ${this.waitingFor}`);
-    this.#slowStartWarning = this.clock.timer(WARN_MS, warn);
+    this.#warnIn(WARN_MS);
     this.#stopped = this.#run().catch((error: unknown) => this.#stop(error));
     this.#stopped.catch((error: unknown) => this.logger.error({ error: String(error) }, "failed to close the member"));
   }
@@ -329,8 +330,17 @@ export class SharedWorkerTransport implements MemberTransport {
 
   #setWaitingFor(reason: string | undefined): void {
     const { onStatus } = this.#options;
-    if (reason !== undefined && reason !== this.waitingFor) onStatus?.(reason);
+    if (reason !== undefined && reason !== this.waitingFor) {
+      onStatus?.(reason);
+      if (!this.#wasReady && reason.includes("holdfastutl ")) this.#warnIn(COMMAND_WARN_MS);
+    }
     this.waitingFor = reason;
+  }
+
+  #warnIn(ms: number): void {
+    const warn = (): void => this.#events.onWarning("HOLDFAST_JOIN_WAITING", `joinCluster is still waiting: ${this.waitingFor}`);
+    this.#slowStartWarning?.cancel();
+    if (!this.#closing.signal.aborted) this.#slowStartWarning = this.clock.timer(ms, warn);
   }
 
   async #lookForRecovery(): Promise<void> {
