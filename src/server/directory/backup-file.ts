@@ -35,6 +35,8 @@ export interface BackupFile {
 }
 
 const FILE = "backup";
+/** 0.10.0 has this file while its store is rejected. */
+const EARLIER_REJECTION = "backup-rejection";
 
 type Site = DirectorySite & { readonly config: Pick<ServerConfig, "backupUrl"> };
 
@@ -79,7 +81,9 @@ export async function requireRememberedBackup(site: Site): Promise<void> {
 /** For a member that is about to run. `hasRun`: it has an identity file. */
 export async function prepareBackupFile(site: Site, { hasRun, isForced }: { hasRun: boolean; isForced: boolean }): Promise<void> {
   const [stored, { backupUrl }] = [await readBackupFile(site), site.config];
-  let file = stored ?? (hasRun && backupUrl !== undefined ? presumedAt(backupUrl) : {});
+  const isEarlier = stored === undefined && hasRun && backupUrl !== undefined;
+  const wasRejected = isEarlier && (await site.deps.disk.exists(`${memberDirectory(site.config)}/${EARLIER_REJECTION}`));
+  let file = isEarlier && !wasRejected ? presumedAt(backupUrl) : (stored ?? {});
   if (backupUrl === NO_BACKUP) file = {};
   else if (isForced) file = { url: file.url };
   if (JSON.stringify(file) !== JSON.stringify(stored)) await writeBackupFile(site, file);

@@ -380,6 +380,14 @@ describe("a backup of 0.10.0", LONG, () => {
     expect(existsSync(`${site.bucket}/cluster-record`)).toBe(true);
   });
 
+  it("keeps a store rejected that it has rejected", async () => {
+    await using site = new Site();
+    await runScript(site);
+    renameSync(site.path("script/member/backup"), site.path("script/member/backup-rejection"));
+    writeFileSync(site.bucket, "");
+    await expectBlocked(site, "script", UNACCEPTED);
+  });
+
   it("tells that release when the record changes hands", async () => {
     await using site = new Site();
     await run(site, "old");

@@ -61,7 +61,7 @@ async function closeAsPartitionHeals({ leader, followers }: Cluster, term: numbe
   vi.spyOn(Heartbeat.prototype, "writeStop").mockImplementation(async function (this: Heartbeat, stop) {
     driver.step({ type: "heartbeat", from: followers[0].server.memberId, to: leader.server.memberId, term, commit: 0, round: 1 });
     await eventually("it knows the later term", () => driver.term === term);
-    await writeStop.call(this, stop);
+    return writeStop.call(this, stop);
   });
   await leader.close();
   expect(driver.term).toBe(term);

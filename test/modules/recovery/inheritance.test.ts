@@ -1,6 +1,7 @@
 /** When replicas without data start empty, restore a backup, or wait for a command. */
 import { existsSync, readdirSync, renameSync, rmSync } from "node:fs";
 import { describe, expect, it, onTestFinished, vi } from "vitest";
+import { FileBucket } from "../../../src/add-ons/continuous-backup/bucket/file-bucket.ts";
 import type { JoinConfig, Replica } from "../../../src/index.ts";
 import { eventually } from "../../support/waiting.ts";
 import { ConditionalStub } from "../continuous-backup/conditional-stub.ts";
@@ -65,8 +66,9 @@ describe("a first deployment", LONG, () => {
 
   it("with a backup waits for init at its URL, also on one machine", async () => {
     const deployment = await Deployment.create();
-    const { reason, started } = await machineWaiting(deployment, 0, "has no store", { ...backupIn(deployment), ...BY_DEFAULT });
-    await runPrinted(reason);
+    const warning = Promise.withResolvers<string>();
+    const started = deployment.join({ ...backupIn(deployment), ...BY_DEFAULT }, { onWarning: (_, text) => warning.resolve(text) });
+    await runPrinted(await warning.promise);
     expect((await started).server.store.revision).toBe(1);
   });
 
@@ -94,6 +96,28 @@ describe("a replica without data", LONG, () => {
       await expect(deployment.reasonToWait(1, [1], "another service", { ...config, ...other })).resolves.toContain("--take-over");
     const heir = await deployment.start(1, [1], { ...config, secret: [OTHER_SECRET, SECRET] });
     expect([await read(heir, "seat"), heir.server.state.lastRecovery?.loss]).toEqual(["ada", "none"]);
+  });
+
+  it("inherits although the first writes of the clean stop have failed", async () => {
+    const deployment = await Deployment.create();
+    const old = await withSeat(deployment.join(ephemeralIn(deployment)));
+    const { swap } = FileBucket.prototype;
+    const faults = [() => Promise.resolve("conflict" as const), () => Promise.reject(new Error("Slow Down"))];
+    using _ = vi.spyOn(FileBucket.prototype, "swap").mockImplementation(function (this: FileBucket, ...args) {
+      return (args[1].includes('"stop":"saved"') ? faults.pop()?.() : undefined) ?? swap.apply(this, args);
+    });
+    await old.close();
+    expect([faults, (await recordIn(`${deployment.root}/bucket`)).stop]).toEqual([[], "saved"]);
+  });
+
+  it("serves after `recover` on a bucket without conditional writes, although it has failover", async () => {
+    const deployment = await Deployment.create();
+    const config = { ...backupIn(deployment), ...FAILOVER, secret: SECRET };
+    using _ = vi.spyOn(FileBucket.prototype, "swap").mockResolvedValue("unsupported");
+    await crash(await withSeat(deployment.join(config)));
+    const { reason, started } = await machineWaiting(deployment, 1, "has not given its backup up", config);
+    expect(await runPrinted(reason, "--yes")).toMatchObject({ status: 0 });
+    expect(await read(await started, "seat")).toBe("ada");
   });
 
   it("waits after the clean stop of lasting disks, so that a restart is no handover", async () => {

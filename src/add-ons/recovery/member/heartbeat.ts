@@ -165,16 +165,20 @@ export class Heartbeat {
     }
   }
 
-  /** After a full stop, a restore need not wait for the lease, unless members rely on it. */
-  async writeStop({ isSaved, leaderlessTerm }: Stop): Promise<void> {
+  /**
+   * After a full stop, a restore need not wait for the lease, unless members rely on it. False after
+   * a conflict. @throws BucketError
+   */
+  async writeStop({ isSaved, leaderlessTerm }: Stop): Promise<boolean> {
     const view = await readRecord(this.#context, this.#access);
     const { record } = view;
-    if (record === undefined || !isSameCluster(record.generation.cluster, this.#generation.cluster)) return;
+    if (record === undefined || !isSameCluster(record.generation.cluster, this.#generation.cluster)) return true;
     const term = leaderlessTerm ?? this.#member.consensus.driver.term;
-    if (record.term > term || !(await this.#access.store.isSupported())) return;
+    if (record.term > term || !(await this.#access.store.isSupported())) return true;
     const isReliedOn = hasFailover(record) || this.failsOver || leaderlessTerm !== undefined;
     const stop = { term, leaseMs: isReliedOn ? record.leaseMs : 0, stop: isSaved ? "saved" : "unsaved", isReleased: undefined } as const;
     this.#ownView = await this.#access.store.swap(view, { ...record, ...this.#context.owner, ...this.#contents.position(record), ...stop });
+    return this.#ownView !== undefined;
   }
 
   /** For the last replica, once no member serves. It needs its own `saved` stop in the record. */
@@ -252,7 +256,7 @@ export class Heartbeat {
     }
   }
 
-  /** Returns the new version, the problem, or undefined for a superseded member. */
+  /** Returns the version that it wrote, the problem, or undefined if it had nothing to write. */
   async #replace(view: RecordView, signal: AbortSignal): Promise<RecordView | string | undefined> {
     const { local, owner } = this.#context;
     const { store, leaseMs } = this.#access;
@@ -283,7 +287,7 @@ export class Heartbeat {
     this.#written = facts;
     if (this.failsOver) this.#proof.onWritten(beat.id, index);
     local.learn(step.generation);
-    return written;
+    return isSpared ? undefined : written;
   }
 
   /** Returns false if the list in this member's state may be older than the one just read. */

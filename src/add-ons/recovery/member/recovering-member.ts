@@ -30,8 +30,9 @@ import { StoppedPeers } from "./stopped-peers.ts";
 const TICK_MS = 1000;
 /** How long a closing replica tries to write its stop into the record. */
 const STOP_MS = 1500;
-/** The same for a stop that can release the lease. The bucket has just worked, and may be slow. */
+/** The same for a stop that lets others restore. The bucket has just worked, and may be slow. */
 const RELEASING_STOP_MS = 4000;
+const STOP_ATTEMPTS = 4;
 /** In ticks. Most programs pass no logger, so a lasting problem becomes a process warning. */
 const WARN_AFTER = 60;
 
@@ -159,8 +160,7 @@ export class RecoveringMember implements MemberRecovery {
 
   async onConsent(isSaved: boolean | undefined): Promise<void> {
     const { file, policy } = this.#context;
-    if (isSaved !== undefined)
-      await this.#awaitNote(this.#writeStop({ isSaved }), isSaved && policy.failover ? RELEASING_STOP_MS : STOP_MS);
+    if (isSaved !== undefined) await this.#recordStop({ isSaved });
     else await this.#awaitNote(Promise.all([this.#release(), policy.failover && writeNotes(file, { closedEarly: true })]));
     if (isSaved === true && policy.failover) await this.#stoppedPeers.waitForConnected();
   }
@@ -169,14 +169,25 @@ export class RecoveringMember implements MemberRecovery {
     const { term } = this.#member.consensus.driver;
     // The last leader has all acknowledged writes, unless the others have continued without it.
     const isKnown = isSaved ? this.#stoppedPeers.leftNoLaterWrites : this.#ledTerm === term;
-    if (isKnown) await this.#awaitNote(this.#writeStop({ isSaved, leaderlessTerm: term }));
+    if (isKnown) await this.#recordStop({ isSaved, leaderlessTerm: term });
+  }
+
+  #recordStop(stop: Stop): Promise<void> {
+    const { ephemeral, failover } = this.#context.policy;
+    return this.#awaitNote(this.#writeStop(stop), stop.isSaved && (ephemeral || failover) ? RELEASING_STOP_MS : STOP_MS);
   }
 
   async #writeStop(stop: Stop): Promise<void> {
     // A later heartbeat would overwrite the stop.
     this.#lastBeat.abort();
     await this.#beating;
-    if (!stop.isSaved || (await this.#release())) await this.#fence.heartbeat?.writeStop(stop);
+    if (stop.isSaved && !(await this.#release())) return;
+    // Without the clean stop, the next replicas would wait for an operator.
+    for (let attempt = 1; attempt < STOP_ATTEMPTS && stop.isSaved; attempt += 1) {
+      const [result] = await Promise.allSettled([this.#fence.heartbeat?.writeStop(stop)]);
+      if (result.status === "fulfilled" && result.value !== false) return;
+    }
+    await this.#fence.heartbeat?.writeStop(stop);
   }
 
   /** The clean stop of an ephemeral cluster lets others restore, so it must not resume unchecked. */

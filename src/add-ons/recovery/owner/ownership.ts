@@ -20,6 +20,7 @@ import type { ConditionalBucket } from "../../continuous-backup/bucket/bucket.ts
 import { ArchiveError, BucketError, messageOf } from "../../continuous-backup/errors.ts";
 import { readSummaries } from "../../continuous-backup/format/lineage.ts";
 import type { UploadContext, UploadOwner } from "../../continuous-backup/upload/context.ts";
+import { replaces } from "../protocol/generation.ts";
 import { type ClusterRecord, type Owner, succession } from "../protocol/record.ts";
 import { RecordStore, type RecordView } from "../replica/record-store.ts";
 import { Acceptance, type StandingReport } from "./acceptance.ts";
@@ -41,6 +42,7 @@ export interface OwnerSettings {
 // `doctor` recognizes these texts.
 const FOREIGN = "the backup belongs to another store";
 const UNACCEPTED = "this store waits to be accepted at its backup URL";
+const SUPERSEDED = "a recovery has replaced its cluster. It joins the new one if it reaches that, and keeps its data";
 
 /** How long a start waits for a bucket that does not respond, and how often it tries one that fails. */
 const START_MS = 5000;
@@ -208,7 +210,7 @@ export class Ownership implements UploadOwner {
       const store = await provenanceOf(member, this.#acceptance.standing === "rejected" ? undefined : this.#acceptance.name);
       const step = await this.#stepFor(view, store);
       if (step === "current") return this.#accept(store);
-      if (step === "reject") return this.#reject();
+      if (step === "reject") return this.#reject(view.record !== undefined && replaces(view.record.generation, store.name));
       if (step === "await-lease") return this.#block(UNACCEPTED, "the cluster that it replaces has failover, and must stop first");
       if (step === "missing") return this.#miss(store);
       await member.consensus.barrier.confirm(signal);
@@ -239,12 +241,12 @@ export class Ownership implements UploadOwner {
     return ownerStep({ ...facts, surroundings: { timelines, earlier, wasAccepted, mayBeUnmounted: record.address.kind === "file" } });
   }
 
-  #recordFor(view: RecordView, { name, replaces }: Provenance, isKept: boolean): ClusterRecord {
+  #recordFor(view: RecordView, store: Provenance, isKept: boolean): ClusterRecord {
     const { consensus, state, deps } = this.#context.member;
     const { owner, leaseMs } = this.#settings;
     const base = isKept
       ? { ...(view.record as ClusterRecord), stop: undefined, isReleased: undefined, offer: undefined }
-      : { ...succession(view, name, replaces), size: state.membership.size, peerUrls: [], failover: false };
+      : { ...succession(view, store.name, store.replaces), size: state.membership.size, peerUrls: [], failover: false };
     const position = { term: consensus.driver.term, index: state.appliedIndex, revision: state.store.revision };
     // A version promises at least the rest of the previous one's lease.
     const lease = { leaseMs: Math.max(leaseMs, (view.record?.leaseMs ?? 0) - view.staleMs), timeMs: deps.clock.wallMs() };
@@ -266,10 +268,12 @@ export class Ownership implements UploadOwner {
     return this.#withoutRecord(this.#problem);
   }
 
-  async #reject(): Promise<void> {
+  async #reject(isSuperseded = false): Promise<void> {
+    const { member } = this.#context;
     const choices = "To restore the backup or join its cluster, move the data directory away. To keep this store, give it its own URL";
-    const takeover = `To make it the current one, stop the other store and run: ${this.#promotion(storeNameOf(this.#context.member))}`;
-    this.#block(FOREIGN, `this store's data is unchanged. ${choices}. ${takeover}`);
+    const takeover = `To make it the current one, stop the other store and run: ${this.#promotion(storeNameOf(member))}`;
+    const follows = isSuperseded && member.config.isReplica === true;
+    this.#block(FOREIGN, follows ? SUPERSEDED : `this store's data is unchanged. ${choices}. ${takeover}`);
     await this.#acceptance.note("rejected");
   }
 

@@ -78,8 +78,10 @@ export class RecordStore {
 
   /** Undefined after a conflict. @throws BucketError; the write may still take effect */
   async swap({ version }: RecordView, record: ClusterRecord | Opening, until?: AbortSignal): Promise<RecordView | undefined> {
+    // No heartbeat can renew a numbered record, so members must not wait for its lease.
+    if (!(await this.isSupported()))
+      return this.#append(version, recordText({ ...record, failover: false, inSync: undefined }, this.#nonce()));
     const text = recordText(record, this.#nonce());
-    if (!(await this.isSupported())) return this.#append(version, text);
     const result = await this.#swap(RECORD_PATH, text, version, until);
     return typeof result === "string" ? undefined : this.#see(parseRecord(text), result.version, 0);
   }
