@@ -1,5 +1,6 @@
 /** Runs `holdfastutl`'s commands, mostly as a waiting replica has printed them. */
 import { parseArgs } from "node:util";
+import { BucketError } from "../../../src/add-ons/continuous-backup/errors.ts";
 import { initBackup, initDirectory } from "../../../src/add-ons/recovery/tools/init.ts";
 import { offerBackup } from "../../../src/add-ons/recovery/tools/offer.ts";
 import { promote } from "../../../src/add-ons/recovery/tools/promote.ts";
@@ -56,6 +57,9 @@ export function recoverAtUrl(world: World, url: string): Promise<void> {
   return onOwnMachine(world, () => offerBackup({ url, ...QUIET, takesOver: false, confirm: async () => true }));
 }
 
+/** The operator repeats a command whose request to the bucket has failed. */
 export function onOwnMachine(world: World, tool: (container: Container) => Promise<unknown>): Promise<void> {
-  return world.runTool({ name: "operator", address: "", volume: new Volume(), partition: 0 }, tool);
+  const attempt = (container: Container): Promise<unknown> =>
+    tool(container).catch((error: unknown) => (error instanceof BucketError ? attempt(container) : Promise.reject(error)));
+  return world.runTool({ name: "operator", address: "", volume: new Volume(), partition: 0 }, attempt);
 }

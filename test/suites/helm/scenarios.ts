@@ -197,8 +197,13 @@ async function upgrade(site: Installation): Promise<void> {
   const [wanted] = parse(await site.helm(`template holdfast ${CHART} --show-only=templates/members.yaml`)).spec.volumeClaimTemplates;
   const [stored] = JSON.parse(await site.kubectl("get statefulset holdfast -o jsonpath={.spec.volumeClaimTemplates}"));
   assert.deepEqual(stored, { ...wanted, status: stored.status });
-  await site.helm("uninstall holdfast");
   site.report("upgraded the image");
+
+  await site.helm("rollback holdfast 1");
+  await site.settle(3);
+  assert.equal(await site.ctl("get key"), "key\nkept\n");
+  await site.helm("uninstall holdfast");
+  site.report("rolled the chart and the image back");
 }
 
 /** The manifests of 0.3.0, with a certificate as its manual asked for, and then today's. */

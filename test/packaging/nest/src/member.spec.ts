@@ -87,9 +87,12 @@ it("loads the S3 backup", async () => {
   Object.assign(process.env, { AWS_ACCESS_KEY_ID: "id", AWS_SECRET_ACCESS_KEY: "secret" });
   const backupUrl = `s3://bucket?endpoint=http://127.0.0.1:${(bucket.address() as AddressInfo).port}`;
   const requested = once(bucket, "request");
-  const server = await startEtcd({ ...IN_MEMORY, inMemory: false, dataDir: mkdtempSync("data-"), backupUrl });
+  // An empty member waits until it has read its bucket.
+  const cancel = new AbortController();
+  const start = startEtcd({ ...IN_MEMORY, inMemory: false, dataDir: mkdtempSync("data-"), backupUrl }, { signal: cancel.signal });
   await requested;
-  await server.close();
+  cancel.abort(new Error("cancelled"));
+  await expect(start).rejects.toThrow("cancelled");
   bucket.close();
   expect(requests[0]).toContain("/bucket");
 });
