@@ -4,6 +4,8 @@ import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { ROOT, SERVER } from "../../support/built.ts";
 import { shellBlocks } from "../../support/guide.ts";
+import { holdfastutl } from "../../support/operator.ts";
+import { printedCommand } from "../../support/printed-command.ts";
 import { type Member, ProcessCluster } from "../../support/process-cluster.ts";
 import { Program } from "../../support/program.ts";
 import { holdfastKind } from "../../support/server-process.ts";
@@ -57,7 +59,7 @@ export class Store implements AsyncDisposable {
   }
 
   async start(): Promise<void> {
-    await this.run("holdfastutl secret generate cluster.secret");
+    await this.run('holdfastutl secret generate cluster.secret; holdfastutl init "$BACKUP"');
     const flags = (await this.run(guide("Preparing the cluster", 1))).split(" ");
     this.#flags = ["--cluster-secret-file", join(this.#cluster.directory, "cluster.secret"), ...flags];
     await this.#launch(this.#cluster.list);
@@ -82,9 +84,10 @@ export class Store implements AsyncDisposable {
       await this.run(`holdfastutl snapshot restore own.db --data-dir ${dataDir} --name ${name} --initial-advertise-peer-urls ${peerUrl} \\
         --initial-cluster ${member.initialCluster} --bump-revision ${by} --mark-compacted`);
     }
-    await this.#launch(this.#cluster.list);
+    for (const member of this.#cluster.list) this.#cluster.launch(member, this.#flags);
     const logs = (): string => this.#cluster.list.map((member) => this.#cluster.output(member)).join("");
-    await this.run(await eventually("the leader logs a command", () => /holdfastutl backup promote [^`]+/.exec(logs())?.[0]));
+    await holdfastutl(await eventually("a member logs a command", () => printedCommand(logs(), "backup promote")));
+    await this.#untilHealthy();
   }
 
   [Symbol.asyncDispose](): Promise<void> {
@@ -93,6 +96,10 @@ export class Store implements AsyncDisposable {
 
   async #launch(members: readonly Member[]): Promise<void> {
     for (const member of members) this.#cluster.launch(member, this.#flags);
+    await this.#untilHealthy();
+  }
+
+  async #untilHealthy(): Promise<void> {
     await eventually("all members are healthy", async () => typeof (await this.run("holdfastctl endpoint health")) === "string");
   }
 }
