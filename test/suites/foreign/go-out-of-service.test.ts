@@ -8,7 +8,7 @@ import type { EtcdConfig } from "../../../src/config/config.ts";
 import type { JoinConfig } from "../../../src/index.ts";
 import { MemoryNetwork } from "../../../src/net/peer/index.ts";
 import { Deployment } from "../../modules/embed/deployment.ts";
-import { autoIn } from "../../modules/recovery/support.ts";
+import { backupIn } from "../../modules/recovery/support.ts";
 import { put, startCluster } from "../../support/cluster.ts";
 import { FailingDisk } from "../../support/failing-disk.ts";
 import { freePorts } from "../../support/free-ports.ts";
@@ -74,10 +74,10 @@ it("etcd's Go client writes, watches, locks and keeps leases alive beside a memb
   // A file in place of the bucket keeps the restore from ending.
   const bucket = `${deployment.root}/file`;
   writeFileSync(bucket, "");
-  await roundWhile("restoring", bucket, [0], { ...autoIn(deployment), backupUrl: pathToFileURL(bucket).href });
+  await roundWhile("restoring", bucket, [0], { ...backupIn(deployment), backupUrl: pathToFileURL(bucket).href });
 
   // Replica 1 restores the backup of replica 0, and stops.
-  const backedUp: JoinConfig = { ...autoIn(deployment), backupFlushTimeout: "1m", service: "app" };
+  const backedUp: JoinConfig = { ...backupIn(deployment), ephemeral: true, backupFlushTimeout: "1m", service: "app" };
   for (const at of [0, 1]) {
     const replica = await deployment.start(at, [at], backedUp);
     await replica.client.put("k", "v");
