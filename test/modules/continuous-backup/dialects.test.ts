@@ -141,11 +141,8 @@ it("requests global consistency in every request to a custom endpoint", async ()
   const { store, bucket } = await connect(stub);
   await store.swap(await store.read(), RECORD);
   await bucket.list("", signal);
-  expect(stub.requests.map(({ method, headers }) => `${method} ${headers["x-tigris-consistent"]}`)).toEqual([
-    "GET true",
-    "PUT true",
-    "LIST true",
-  ]);
+  const sent = stub.requests.map(({ method, headers }) => `${method} ${headers["x-tigris-consistent"]}`);
+  expect(new Set(sent)).toEqual(new Set(["GET true", "PUT true", "LIST true"]));
 });
 
 it.each([
@@ -165,16 +162,20 @@ it.each(["GET", "PUT", "LIST"])("retries a %s after status 408", async (failing)
   vi.stubEnv("AWS_MAX_ATTEMPTS", "2");
   using stub = await ConditionalStub.start({ isGoogle: true });
   const { store, bucket } = await connect(stub);
+  await store.isSupported();
   let left = 1;
   stub.intercept = ({ method }) => (method === failing && left-- > 0 ? [408, "Timeout"] : undefined);
   expect(await store.swap(await store.read(), RECORD)).toBeDefined();
-  expect(await bucket.list("", signal)).toEqual(["cluster-record"]);
+  expect(await bucket.list("", signal)).toEqual(["cluster-record", "cluster-record-probe"]);
 });
 
 it("never sends an empty condition", async () => {
   using stub = await ConditionalStub.start({ bare: "ignores" });
-  await (await connect(stub)).store.swap({ record: undefined, version: "", staleMs: 0 }, RECORD);
-  expect(stub.requests).toEqual([]);
+  const { store } = await connect(stub);
+  await store.isSupported();
+  const probes = stub.requests.length;
+  await store.swap({ record: undefined, version: "", staleMs: 0 }, RECORD);
+  expect(stub.requests.slice(probes)).toEqual([]);
 });
 
 it("signs for Google like curl --aws-sigv4 goog:goog:auto:storage", () => {

@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { takeOver } from "../../../../src/add-ons/offline/index.ts";
 import * as api from "../../../../src/api/index.ts";
+import { makeDurableDirectories } from "../../../../src/base/durable-directory.ts";
 import { needsTakeover } from "../../../../src/embed/instance/take-over.ts";
 import { readSpared } from "../../../../src/server/directory/spared-files.ts";
 import { ROOT } from "../../../support/faulty-code.ts";
@@ -108,10 +109,13 @@ function added(plans: StartScenario["plans"], ...deleted: string[]): StartScenar
 }
 
 /** An empty member with a backup, whose `init` comes at its second look. */
-function initialized(): StartScenario {
+function initialized(plans: StartScenario["plans"], ...leftovers: string[]): StartScenario {
   return {
-    plans: ["clear restore", "found"],
-    prepare: async (cluster) => cluster.replaceImage("a", new Image()),
+    plans,
+    async prepare(cluster) {
+      cluster.replaceImage("a", new Image());
+      await makeDurableDirectories(cluster.disk, leftovers);
+    },
     run(cluster) {
       let looks = 0;
       const foundingGate = { signal: NEVER, obstacle: async () => (looks++ === 0 ? "run init" : undefined) };
@@ -173,7 +177,8 @@ export const MEMBER_SCENARIOS: Readonly<Record<string, StartScenario>> = {
       cluster.facts.isForced = true;
     },
   },
-  "a wait for init": initialized(),
+  "a wait for init": initialized(["found"]),
+  "an interrupted wait for init": initialized(["clear restore", "found"], `${MEMBER}/restore-by-member`),
   "a takeover from etcd": {
     plans: ["take-over", "restart"],
     async prepare(cluster) {
