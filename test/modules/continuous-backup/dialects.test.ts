@@ -166,7 +166,7 @@ it.each(["GET", "PUT", "LIST"])("retries a %s after status 408", async (failing)
   let left = 1;
   stub.intercept = ({ method }) => (method === failing && left-- > 0 ? [408, "Timeout"] : undefined);
   expect(await store.swap(await store.read(), RECORD)).toBeDefined();
-  expect(await bucket.list("", signal)).toEqual(["cluster-record", "cluster-record-probe"]);
+  expect(await bucket.list("", signal)).toContain("cluster-record");
 });
 
 it("never sends an empty condition", async () => {

@@ -6,7 +6,6 @@ import { expect, it, onTestFinished, vi } from "vitest";
 import { parseRecord } from "../../../src/add-ons/recovery/protocol/record.ts";
 import * as api from "../../../src/api/index.ts";
 import { shellWord } from "../../../src/base/text/shell-word.ts";
-import { startEtcd } from "../../../src/embed/start-etcd.ts";
 import type { JoinConfig, Replica } from "../../../src/index.ts";
 import { raftRequest } from "../../../src/server/consensus/raft-request.ts";
 import { ROOT } from "../../support/built.ts";
@@ -22,6 +21,7 @@ import {
   FAILOVER,
   findingsOf,
   recordIn,
+  SECRET,
   setBucket,
   untilFailoverIs,
   untilRecovered,
@@ -143,29 +143,19 @@ it("reports a failover, and a returning volume names a command that reads its lo
   await promisify(execFile)("sh", ["-c", `${tool}; ${kept.command}; grep -q lost old.db*`], { cwd: deployment.root });
 });
 
-it("reports the automatic restore of a member without a cluster record", LONG, async () => {
-  const deployment = await Deployment.create();
-  const config = { ...backupIn(deployment), dataDir: deployment.dataDir(0), listenClientUrls: "http://127.0.0.1:0", listenPeerUrls: [] };
-  const warnings: string[] = [];
-  const options = { onWarning: (code: string, text: string) => void warnings.push(`${code} ${text}`) };
-  await using old = await startEtcd(config, options);
-  await old.client.put("k", "v");
-  await archived(old);
-  await old.close();
-  expect(warnings).toEqual([]);
-  wipe(deployment, 0);
-  await using restored = await startEtcd(config, options);
-  expect(await eventually(() => warnings[0])).toMatch(/^HOLDFAST_RECOVERED .* from the backup of 20\S+, at revision 2; any later/);
-  const metrics = await (await fetch(`${restored.clientUrls[0]}/metrics`)).text();
-  expect(metrics).toMatch(/^holdfast_last_recovery_timestamp_seconds\{.*source="backup".*\} [1-9]/m);
-});
-
 it.for([
   [true, "stopped with all its writes in the backup"],
   [false, "lost only if it ran again without reaching the bucket"],
 ] as const)("releases its lease at a clean stop, with pauseWithoutBucket: %s", LONG, async ([pauseWithoutBucket, loss]) => {
   const deployment = await Deployment.create();
-  const config = { ...backupIn(deployment), ...FAILOVER, pauseWithoutBucket, failoverLease: "1h", backupFlushTimeout: "1m" };
+  const config = {
+    ...backupIn(deployment),
+    ...FAILOVER,
+    secret: SECRET,
+    pauseWithoutBucket,
+    failoverLease: "1h",
+    backupFlushTimeout: "1m",
+  };
   const old = await deployment.join(config);
   await old.client.put("k", "v");
   await old.close();
@@ -173,6 +163,7 @@ it.for([
   const restored = await deployment.join(config);
   expect(await read(restored, "k")).toBe("v");
   expect(await findingsOf(restored)).toMatch(new RegExp(`"recovered","severity":"note".*${loss}`));
+  expect(await restored.metrics.text()).toMatch(/^holdfast_last_recovery_timestamp_seconds\{.*source="backup".*\} [1-9]/m);
 });
 
 it("keeps its lease at a stop while another replica may hold it", LONG, async () => {

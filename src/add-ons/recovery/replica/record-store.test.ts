@@ -3,6 +3,7 @@ import { importFaulty } from "../../../../test/support/faulty-code.ts";
 import type { Clock } from "../../../base/clock.ts";
 import { seededRandom } from "../../../base/random.ts";
 import type { ConditionalBucket } from "../../continuous-backup/bucket/bucket.ts";
+import { DamagedObjectError } from "../../continuous-backup/errors.ts";
 import type { ClusterRecord } from "../protocol/record.ts";
 import * as sound from "./record-store.ts";
 
@@ -14,7 +15,10 @@ async function staleSecondsAfter(events: string, { RecordStore } = sound): Promi
   const now = { ms: 0, version: 1, event: "" };
   const clock: Clock = { monotonicMs: () => now.ms, wallMs: () => 0, timer: () => ({ cancel: () => undefined }) };
   const unavailable = (): Promise<never> => Promise.reject(new Error("503"));
-  const bucket: Pick<ConditionalBucket, "read" | "swap"> = {
+  const bucket: Pick<ConditionalBucket, "get" | "read" | "swap"> = {
+    get(path) {
+      throw new DamagedObjectError(path, "is missing");
+    },
     read: async () => (now.event === "R" ? unavailable() : { text: "", version: String(now.version) }),
     swap: unavailable,
   };
