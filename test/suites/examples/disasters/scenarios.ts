@@ -92,11 +92,11 @@ async function staging(app: Deployment): Promise<void> {
   assert(!app.writes.some(({ replica }) => numbers.includes(replica)), "staging has acknowledged a write");
 }
 
+/** The last replica waits for the bucket, so the stop is clean and needs no command. */
 async function bucketOutage(app: Deployment): Promise<void> {
   const served = app.untilServing(OLD).then(() => sleep(2000));
   await Promise.all([app.bucket.failDuring(() => served.then(() => sleep(10_000))), served.then(() => app.stop(OLD))]);
   await app.start(NEW);
-  await app.recover(3);
 }
 
 /** From a release and back to it, on volumes, with a failover after each deploy. */
