@@ -7,9 +7,8 @@
  *     PEERS_DNS=app node service.js             # one name that resolves to all replicas
  *
  * Several machines need CLUSTER_SECRET, the output of `holdfastutl secret generate`.
- * With BACKUP_URL, such as s3://bucket/app, the data also survives the loss of all machines.
- * A new service with either waits for `holdfastutl init`, and prints that command.
- * Set EPHEMERAL=true if a replica's disk ends with it. That needs BACKUP_URL.
+ * With BACKUP_URL, such as s3://bucket/app, the data survives the loss of all machines. Without
+ * volumes, also set EPHEMERAL=true. A new cluster or backup waits for the `init` that it prints.
  * With FAILOVER=true it recovers from any loss by itself. Also set PAUSE_WITHOUT_BUCKET=false.
  * In a StatefulSet with volumes, set STATEFULSET=true, and allow the pods to get that object.
  */
