@@ -21,7 +21,7 @@ export function ephemeralIn(deployment: Deployment): JoinConfig {
 }
 
 /** Makes the bucket a link, which changes atomically between a directory and a file. */
-export function setBucket({ root }: Deployment, state: "up" | "down"): void {
+export function setBucket({ root }: Pick<Deployment, "root">, state: "up" | "down"): void {
   mkdirSync(`${root}/up`, { recursive: true });
   writeFileSync(`${root}/down`, "");
   symlinkSync(`${root}/${state}`, `${root}/link`);
