@@ -303,7 +303,7 @@ const FOLDER_ORDER: Readonly<Record<string, readonly string[]>> = {
     ...["config", "failures", "calls", "consensus", "state", "history-identity", "directory", "snapshots"],
     ...["member", "healing", "background", "space", "services", "start", "wiring", "."],
   ],
-  recovery: ["protocol", "replica", "steps", "command", "member", "tools", "."],
+  recovery: ["protocol", "replica", "owner", "steps", "command", "member", "tools", "."],
   embed: ["discovery", "link", "handle", "instance", "listeners", "transports", "replica", ".", "thread"],
 };
 

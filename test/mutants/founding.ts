@@ -18,9 +18,7 @@ export const FOUNDING_MUTANTS: readonly Mutant[] = [
   {
     name: "deploy-ignores-backup-owner",
     breaks: "a store does not serve beside the backup of another",
-    edits: [
-      { file: OWNERSHIP, from: 'if (step === "reject") return this.#reject();', to: 'if (step === "reject") return this.#accept(store);' },
-    ],
+    edits: [{ file: OWNERSHIP, from: 'if (step === "current") return', to: 'if (step === "current" || step === "reject") return' }],
   },
   {
     name: "deploy-overwrites-claim",
