@@ -61,11 +61,7 @@ test.for([
     );
   };
   const untilAllVote = (): Promise<boolean> =>
-    eventually(
-      "all vote",
-      async () => (await client.cluster.members()).members.filter(({ isLearner }) => !isLearner).length === size,
-      DEADLINE_MS,
-    );
+    eventually("all vote", async () => (await client.cluster.members()).filter(({ isLearner }) => !isLearner).length === size, DEADLINE_MS);
 
   setBucket({ root }, "up");
   await Promise.all(members.map((member) => start(member, released)));

@@ -20,7 +20,7 @@ import { replace } from "../../../support/replacing.ts";
 import { holdfastKind, memberFlags, ServerProcess, untilServing } from "../../../support/server-process.ts";
 import { eventually } from "../../../support/waiting.ts";
 import { memberWithUsers } from "../../console/users.ts";
-import { archived, utl } from "../../continuous-backup/support.ts";
+import { utl } from "../../continuous-backup/support.ts";
 import { runCtl } from "./support.ts";
 
 interface Output {
@@ -298,14 +298,13 @@ describe("holdfastctl doctor", { timeout: 180_000 }, () => {
   });
 
   it("reports the error of a continuous backup until its destination works", async () => {
-    const obstacle = file("archive", "");
-    const backupUrl = pathToFileURL(join(obstacle, "cluster")).href;
-    rmSync(obstacle);
-    await utl("init", backupUrl);
-    await using server = await single({ backupUrl });
-    await archived(server);
+    const obstacle = join(directory, "archive");
+    const config = { inMemory: false, dataDir: join(directory, "backed-up"), backupUrl: pathToFileURL(join(obstacle, "cluster")).href };
+    await utl("init", config.backupUrl);
+    await (await single(config)).close();
     renameSync(obstacle, `${obstacle}-away`);
     file("archive", "not a directory");
+    await using server = await single(config);
     const { revision } = await server.client.put("saved", "");
     expect((await until(["backup-failing"], server.clientUrls)).findings[0]?.summary).toContain("archive");
     rmSync(obstacle);
