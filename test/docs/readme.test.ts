@@ -10,12 +10,19 @@ import { fileURLToPath, pathToFileURL } from "node:url";
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from "vitest";
 import { type EtcdServer, startEtcd } from "../../src/index.ts";
 import { freePorts } from "../support/free-ports.ts";
+import { holdfastutl } from "../support/operator.ts";
 import { openUnusedConnection } from "../support/unused-connection.ts";
 import { eventually } from "../support/waiting.ts";
 
 const ROOT = fileURLToPath(new URL("../..", import.meta.url));
 const readme = readFileSync(new URL("../../README.md", import.meta.url), "utf8");
 const page = readFileSync(new URL("../../docs/guides/curl-tour.md", import.meta.url), "utf8");
+
+async function newBackupIn(project: string): Promise<string> {
+  const url = pathToFileURL(join(project, "backup")).href;
+  await holdfastutl(["init", url]);
+  return url;
+}
 
 interface Curl {
   readonly path: string;
@@ -155,7 +162,7 @@ describe("the README's embedding example", { timeout: 120_000 }, () => {
     const project = createProject();
     const program = readFileSync(join(project, "app.mjs"), "utf8").replace("dns: PEERS_DNS,", "");
     writeFileSync(join(project, "app.mjs"), program);
-    const env = { NODE_ENV: "production", PEERS_DNS: "app", BACKUP_URL: pathToFileURL(join(project, "backup")).href };
+    const env = { NODE_ENV: "production", PEERS_DNS: "app", BACKUP_URL: await newBackupIn(project) };
     await withProgram(project, env, async (_, output) => {
       await eventually("the program has reported its console", () => output().includes("\n"));
       expect(output()).toBe("holdfast console: closed, because no password is set\n");
@@ -180,10 +187,9 @@ describe("the README's embedding example", { timeout: 120_000 }, () => {
 
   it("keeps its data across a restart, with a backup", async () => {
     const project = createProject();
-    const backup = join(project, "backup");
-    const env = { BACKUP_URL: pathToFileURL(backup).href };
+    const env = { BACKUP_URL: await newBackupIn(project) };
     const before = await serve(project, env, /Z\n/);
-    expect(readdirSync(backup)).not.toEqual([]);
+    expect(await holdfastutl(["backup", "list", env.BACKUP_URL])).toContain("timeline");
     const after = await serve(project, env, /^last report/);
     expect(after).not.toContain("none");
     expect(after >= before).toBe(true);
@@ -191,12 +197,12 @@ describe("the README's embedding example", { timeout: 120_000 }, () => {
 
   it("serves the console in production only with its password", async () => {
     const path = /`http:\/\/localhost:8080(\S+)`.*console/.exec(readme)?.[1];
-    const open = (env: NodeJS.ProcessEnv, headers = {}): Promise<string> => {
+    const open = async (env: NodeJS.ProcessEnv, headers = {}): Promise<string> => {
       const project = createProject();
       // Without `dns`, the replica does not wait for others.
       const program = readFileSync(join(project, "app.mjs"), "utf8").replace("dns: PEERS_DNS,", "");
       writeFileSync(join(project, "app.mjs"), program);
-      const backedUp = { BACKUP_URL: pathToFileURL(join(project, "backup")).href };
+      const backedUp = { BACKUP_URL: await newBackupIn(project) };
       return serve(project, { ...backedUp, ...env }, /./, path, { accept: "text/html", ...headers });
     };
     const production = { NODE_ENV: "production", PEERS_DNS: "app" };

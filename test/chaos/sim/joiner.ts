@@ -41,7 +41,14 @@ export class Joiner {
     if (plan.joinFounders === undefined) return undefined;
     const founders = machines.slice(0, plan.joinFounders);
     const peers = [...new Set(founders.length === 1 ? [...founders, machine] : founders)].map(({ url }) => url);
-    return { service: { token: CLUSTER_TOKEN, names: [], peers }, bootstrap: true, ephemeral: true, failover: false, maxVoters: 7, isStandalone: false };
+    return {
+      service: { token: CLUSTER_TOKEN, names: [], peers },
+      bootstrap: true,
+      ephemeral: true,
+      failover: false,
+      maxVoters: 7,
+      isStandalone: false,
+    };
   }
 
   listening(machine: Machine, transport: PeerTransport): PeerTransport {

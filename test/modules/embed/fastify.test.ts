@@ -47,7 +47,10 @@ it("the app starts without its peers, and is healthy once they have come", async
   const port = await freePorts(2);
   const peers = [`127.0.0.1:${port}`, `127.0.0.1:${port + 1}`];
   const start = (address: string | undefined): Promise<FastifyInstance> =>
-    appWith({ join: { peers, address, dataDir: newDirectory() }, prefix: "/ops", health: true }, { pluginTimeout: 10_000 });
+    appWith(
+      { join: { peers, address, dataDir: newDirectory(), bootstrap: true }, prefix: "/ops", health: true },
+      { pluginTimeout: 10_000 },
+    );
   const first = await start(peers[0]);
   expect((await first.inject("/ops/health")).statusCode).toBe(503);
   await (await start(peers[1])).holdfastMember?.ready;

@@ -97,11 +97,11 @@ it("with lasting disks on two of three replicas, the first two to close can star
 it("a cluster reports that it has shrunk to one voter, until a second one returns", LONG, async () => {
   const deployment = await Deployment.create();
   const errorsOf = async ({ client }: Replica): Promise<readonly string[]> => (await client.maintenance.status()).errors;
-  const first = await deployment.start(0, [0]);
+  const first = await deployment.start(0, [0], { ephemeral: true });
   expect(await errorsOf(first)).toEqual([]);
-  await (await deployment.start(1, [0, 1])).close();
+  await (await deployment.start(1, [0, 1], { ephemeral: true })).close();
   expect(await errorsOf(first)).toEqual([expect.stringContaining("shrunk to one voter")]);
-  const second = await deployment.start(1, [0, 1]);
+  const second = await deployment.start(1, [0, 1], { ephemeral: true });
   await eventually("both vote", async () => (await errorsOf(first)).length === 0);
   // Its settings say that one replica is intended.
   await second.leave();

@@ -144,8 +144,9 @@ it("reports a failover, and a returning volume names a command that reads its lo
 });
 
 it.for([
-  [true, "stopped with all its writes in the backup"],
-  [false, "lost only if it ran again without reaching the bucket"],
+  [true, '"note".*stopped with all its writes in the backup'],
+  // It may have run again without its bucket.
+  [false, '"warning".*any later writes are lost'],
 ] as const)("releases its lease at a clean stop, with pauseWithoutBucket: %s", LONG, async ([pauseWithoutBucket, loss]) => {
   const deployment = await Deployment.create();
   const config = {
@@ -162,7 +163,7 @@ it.for([
   wipe(deployment, 0);
   const restored = await deployment.join(config);
   expect(await read(restored, "k")).toBe("v");
-  expect(await findingsOf(restored)).toMatch(new RegExp(`"recovered","severity":"note".*${loss}`));
+  expect(await findingsOf(restored)).toMatch(new RegExp(`"recovered","severity":${loss}`));
   expect(await restored.metrics.text()).toMatch(/^holdfast_last_recovery_timestamp_seconds\{.*source="backup".*\} [1-9]/m);
 });
 
@@ -185,7 +186,7 @@ it("fails over on a store that needs bare ETags, and warns of versioning", LONG,
   const text = ceph.objects.get("prefix/cluster-record")?.body ?? "";
   expect(JSON.parse(text)).toMatchObject({ format: 1, failover: true });
   // Records were once stored in this form on such a store.
-  expect(parseRecord(`{"nested":${text}}`)).toMatchObject({ failover: true });
+  expect(parseRecord(`{"nested":${text}}`).record).toMatchObject({ failover: true });
   expect(await findingsOf(replica)).toContain("record-versioned");
 });
 

@@ -7,8 +7,8 @@
  * the one whose object was overwritten finds that out at its next read.
  */
 import { concatBytes, utf8Bytes, utf8Text } from "../../../base/bytes/bytes.ts";
+import { EtcdError } from "../../../base/errors.ts";
 import type { Bucket } from "../../continuous-backup/bucket/bucket.ts";
-import { DamagedObjectError } from "../../continuous-backup/errors.ts";
 
 const FOLDER = "cluster-records/";
 const DIGITS = 9;
@@ -49,7 +49,7 @@ async function readText(bucket: Bucket, path: string, signal: AbortSignal): Prom
   try {
     return utf8Text(concatBytes(await Array.fromAsync(bucket.get(path, signal))));
   } catch (error) {
-    if (error instanceof DamagedObjectError) return undefined;
+    if (EtcdError.is(error) && error.reason === "backup-damaged") return undefined;
     throw error;
   }
 }
