@@ -135,6 +135,7 @@ const TABLE: Readonly<Record<string, Readonly<Record<string, "all" | "types" | "
       "src/base/text/amounts.ts",
       "src/base/undo-rule.ts",
       "src/base/collection-upkeep.ts",
+      "src/base/collection-plan.ts",
       "src/base/job-folders.ts",
       "src/base/lock-claims.ts",
     ],
