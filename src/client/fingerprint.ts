@@ -1,4 +1,5 @@
 /** Compares values by their content. */
+import { keyStringOf } from "../base/bytes/bytes.ts";
 
 /** The name of a built-in type. Unlike `instanceof`, it also works for values of another realm. */
 export function typeName(value: unknown): string {
@@ -11,11 +12,12 @@ export function isPlain(value: object): boolean {
   return prototype === null || Object.getPrototypeOf(prototype) === null;
 }
 
-/** A quick test for the usual case: equal primitives in a few plain objects and arrays. False if unsure. */
+/** A quick test for the usual case: equal primitives and dates in a few plain objects. False if unsure. */
 export function isSameData(first: unknown, second: unknown): boolean {
   let objectsLeft = 1000;
   const isSame = (a: unknown, b: unknown): boolean => {
     if (typeof a !== "object" || typeof b !== "object" || a === null || b === null) return a === b;
+    if (a.constructor === Date && b.constructor === Date) return Number(a) === Number(b);
     objectsLeft -= 1;
     if (objectsLeft < 0 || a.constructor !== b.constructor || (a.constructor !== Object && !Array.isArray(a))) return false;
     const names = Object.keys(a) as (keyof object)[];
@@ -50,8 +52,9 @@ export function fingerprint(root: unknown): string {
 
 function contentOf(value: object, print: (value: unknown) => string): string {
   const type = typeName(value);
-  if (ArrayBuffer.isView(value)) return new Uint8Array(value.buffer, value.byteOffset, value.byteLength).join();
-  if (type === "ArrayBuffer") return new Uint8Array(value as ArrayBuffer).join();
+  if (type === "Date") return String(Number(value));
+  if (ArrayBuffer.isView(value)) return print(keyStringOf(new Uint8Array(value.buffer, value.byteOffset, value.byteLength)));
+  if (type === "ArrayBuffer") return print(new Uint8Array(value as ArrayBuffer));
   if (type === "Array" || type === "Map" || type === "Set") return Array.from(value as Iterable<unknown>, print).join();
   const shown = isPlain(value) ? "" : print((value as { toJSON?(): unknown }).toJSON?.() ?? value.toString?.());
   const fields = Object.entries(value).filter(([, field]) => field !== undefined);

@@ -10,14 +10,14 @@ import { bytesOfKey, concatBytes, type KeyString, keyStringOf } from "../../base
 import { SELECTION_NAMES } from "../call-options.ts";
 import type { EtcdClient } from "../client.ts";
 import { bytes, type Codec } from "../codec.ts";
-import type { Coding, KeyInput, KeyRange, KeySelection, ValueInput } from "../coding.ts";
+import { type Coding, isBytes, type KeyInput, type KeyRange, type KeySelection, type KeyValue, type ValueInput } from "../coding.ts";
 import { InvalidUseError } from "../errors.ts";
 import { readMany } from "../many-keys.ts";
 import { OptionNames } from "../option-names.ts";
 import type { RangeOptions } from "../requests.ts";
 import type { RangeResult } from "../results.ts";
 import { type Compare, compare, type Op, op } from "../txn.ts";
-import { rejectWriteBack } from "../validation.ts";
+import { type Reading, readingOf, withoutSchema, written } from "../validation.ts";
 import type { Isolation, RangeEntry, Transaction, WriteOptions } from "./stm.ts";
 import type { Contested } from "./stm-fairness.ts";
 import type { Footprint } from "./stm-locks.ts";
@@ -43,6 +43,8 @@ export interface StoredEntry {
   readonly lifetime: WriteOptions;
 }
 
+export type AdoptedRead = Pick<KeyValue<Uint8Array>, "value" | "modRevision" | "lease">;
+
 interface PeekOptions {
   readonly signal: AbortSignal;
   readonly revision: number;
@@ -54,8 +56,6 @@ interface Entry<V, K> {
   readonly stored: Uint8Array | undefined;
   /** Repeated reads return the same object. */
   decoded?: { readonly codec: Codec<V>; readonly value: V };
-  /** The function has read the value, so its next write of the key may be derived from it. */
-  wasReturned?: true;
 }
 interface Read<V, K> extends Entry<V, K> {
   readonly modRevision: number;
@@ -77,14 +77,6 @@ interface Write<V, K> extends Entry<V, K> {
 function contains({ key, rangeEnd }: KeyRange): (name: KeyString) => boolean {
   const [from, to] = [keyStringOf(key), keyStringOf(rangeEnd)];
   return (name) => (to === "" ? name === from : name >= from && (to === "\0" || name < to));
-}
-
-function decodedValue<V, K>(coding: Coding<V, K>, name: KeyString, entry: Entry<V, K>): V | undefined {
-  if (entry.stored === undefined) return undefined;
-  if (entry.decoded?.codec !== coding.values)
-    entry.decoded = { codec: coding.values, value: coding.valueAt(bytesOfKey(name), entry.stored) };
-  entry.wasReturned = true;
-  return entry.decoded.value;
 }
 
 const rawClients = new WeakMap<object, unknown>();
@@ -111,6 +103,8 @@ export class Attempt<V, K> {
   readonly #namespace: KeyString;
   readonly #reads = new Map<KeyString, Read<V, K>>();
   readonly #writes = new Map<KeyString, Write<V, K>>();
+  /** The values with a schema that the function has read. A put changes only the fields that differ. */
+  readonly #readings = new Map<KeyString, Reading | undefined>();
   readonly #ranges: ReadRange<K>[] = [];
   /** The bounds of the ranges that are compared without being read. */
   readonly #unread = new Set<string>();
@@ -214,14 +208,24 @@ export class Attempt<V, K> {
     GET_OPTIONS.check("tx.get", options);
     const name = this.nameOf(key);
     const coding = this.#coding.forOperation(options);
-    return decodedValue(coding, name, this.#writes.get(name) ?? (await this.#read(name, key)));
+    return this.#decoded(coding, name, this.#writes.get(name) ?? (await this.#read(name, key)));
   }
 
   async range(key: KeyInput<K>, options: KeySelection<K> = {}): Promise<RangeEntry<V, K>[]> {
     RANGE_OPTIONS.check("range", options);
     const coding = this.#coding.forOperation(options);
     const entries = await this.storedRange(key, options);
-    return entries.map(([name, entry]) => ({ key: coding.keyOf(bytesOfKey(name)), value: decodedValue(coding, name, entry) as V }));
+    return entries.map(([name, entry]) => ({ key: coding.keyOf(bytesOfKey(name)), value: this.#decoded(coding, name, entry) as V }));
+  }
+
+  #decoded(coding: Coding<V, K>, name: KeyString, entry: Entry<V, K>): V | undefined {
+    if (entry.stored === undefined) return undefined;
+    if (entry.decoded?.codec !== coding.values) {
+      const key = bytesOfKey(name);
+      entry.decoded = { codec: coding.values, value: coding.valueAt(key, entry.stored) };
+      this.#readings.set(name, readingOf(coding.codecAt(key), entry.stored, entry.decoded.value));
+    }
+    return entry.decoded.value;
   }
 
   /** Like `get`, without a codec, and not for "read-committed". The bytes must not be modified. */
@@ -235,23 +239,30 @@ export class Attempt<V, K> {
     return { stored: read.stored, lifetime: { lease: read.lease } };
   }
 
+  /** Takes a read that the caller has made itself, or assumes. The commit compares it like any other. */
+  adopt(key: KeyInput<K>, kv: AdoptedRead | undefined): void {
+    this.#throwIfOver();
+    const name = this.nameOf(key);
+    if (!this.#reads.has(name)) this.#reads.set(name, { key, stored: kv?.value, modRevision: kv?.modRevision ?? 0, lease: kv?.lease });
+  }
+
+  /** Whether `stored` needs no request for the key. */
+  knows(key: KeyInput<K>): boolean {
+    const name = this.nameOf(key);
+    return this.#reads.has(name) || this.#writes.has(name);
+  }
+
   /** Reads many keys with few requests, so that `stored` needs none. */
   async preload(keys: readonly KeyInput<K>[]): Promise<void> {
     this.#throwIfOver();
-    const named = keys.map((key) => ({ key, name: this.nameOf(key) }));
-    const missing = named.filter(({ name }) => !this.#reads.has(name) && !this.#writes.has(name));
+    const missing = keys.filter((key) => !this.knows(key));
     if (this.#revision === 0 && this.#first !== undefined) await this.#first;
     const first = this.#revision === 0 ? missing.shift() : undefined;
-    if (first !== undefined) await this.#read(first.name, first.key);
+    if (first !== undefined) await this.#read(this.nameOf(first), first);
     if (missing.length === 0) return;
     const { coding, caller } = this.#client;
-    const wanted = missing.map(({ key }) => key);
-    const kvs = await this.peek((options) => readMany(coding, caller, wanted, options, (kv) => kv));
-    for (const [at, { key, name }] of missing.entries()) {
-      const kv = kvs[at];
-      if (!this.#reads.has(name))
-        this.#reads.set(name, { key, stored: kv?.value.subarray(), modRevision: kv?.modRevision ?? 0, lease: kv?.lease });
-    }
+    const kvs = await this.peek((options) => readMany(coding, caller, missing, options, (kv) => kv));
+    for (const [at, key] of missing.entries()) this.adopt(key, kvs[at]);
   }
 
   /** Reads at the revision of the earlier reads, but adds no conflict check. */
@@ -355,12 +366,12 @@ export class Attempt<V, K> {
     // Encode now: the caller may mutate the value later, and reads must see what will be stored.
     const coding = this.#coding.forOperation(options);
     const name = keyStringOf(coding.key(key));
-    const stored = coding.value(value, key);
-    const read = [this.#writes.get(name), this.#reads.get(name)].find((entry) => entry?.wasReturned);
-    if (read?.stored !== undefined && stored !== value)
-      rejectWriteBack(coding.codecAt(bytesOfKey(name)), [read.stored, stored], read.decoded?.value);
-    const decoded = { codec: coding.values, value: coding.valueAt(bytesOfKey(name), stored) };
-    this.#put(name, { key, stored, decoded, options, operation: op.put(key, stored, { ...options, codec: bytes }) });
+    const [reading, codec] = [this.#readings.get(name), coding.codecAt(bytesOfKey(name))];
+    const isChange = reading !== undefined && !isBytes(value) && withoutSchema(codec) !== codec;
+    const stored = isChange ? written(codec, value, reading).stored : coding.value(value, key);
+    // A value that cannot be read back fails here, and is not committed.
+    if (!isChange) coding.valueAt(bytesOfKey(name), stored);
+    this.#put(name, { key, stored, options, operation: op.put(key, stored, { ...options, codec: bytes }) });
   }
 
   /** Like `put`, without a codec. It does not check the options. */
@@ -382,7 +393,9 @@ export class Attempt<V, K> {
 
   delete(key: KeyInput<K>): void {
     this.#throwIfOver();
-    this.#writes.set(this.nameOf(key), { key, operation: op.delete(key, { prefix: false }), stored: undefined });
+    const name = this.nameOf(key);
+    this.#readings.delete(name);
+    this.#writes.set(name, { key, operation: op.delete(key, { prefix: false }), stored: undefined });
   }
 
   do(...ops: readonly Op<never, never>[]): void {

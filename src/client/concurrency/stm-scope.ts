@@ -3,7 +3,7 @@ import { bytesOfKey, concatBytes, equalBytes, type KeyString, utf8Bytes, utf8Tex
 import { InvalidUseError } from "../errors.ts";
 import type { RecordClient } from "./records.ts";
 import type { Transaction, WriteOptions } from "./stm.ts";
-import { ATTEMPT, type Attempt, type StoredEntry } from "./stm-attempt.ts";
+import { type AdoptedRead, ATTEMPT, type Attempt, type StoredEntry } from "./stm-attempt.ts";
 
 /** The argument of any `stm` function, whatever its codecs are. */
 export type AnyTransaction = Pick<Transaction, "do">;
@@ -40,6 +40,14 @@ export class StmScope {
 
   read(key: string): Promise<StoredEntry> {
     return this.attempt.stored(this.#key(key));
+  }
+
+  adopt(key: string, kv: AdoptedRead | undefined): void {
+    this.attempt.adopt(this.#key(key), kv);
+  }
+
+  knows(key: string): boolean {
+    return this.attempt.knows(this.#key(key));
   }
 
   preload(keys: readonly string[]): Promise<void> {

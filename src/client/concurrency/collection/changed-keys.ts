@@ -1,7 +1,7 @@
 /** Keys are computed from a record as it reads back, where JSON has turned each `toJSON` value into text. */
 import { InvalidUseError } from "../../errors.ts";
 import { typeName } from "../../fingerprint.ts";
-import { validationOf } from "../../validation.ts";
+import { withoutSchema } from "../../validation.ts";
 import { type Layout, listOf } from "./layout.ts";
 import type { KeyParts } from "./types.ts";
 
@@ -24,7 +24,7 @@ export function rejectChangedKeys<T>({ codec, keyFunctions }: Layout<T>, given: 
       const advice = `use a schema that reads it as an Instant or a Date${name === "the ID" ? ", but stored records need String(value)" : ""}`;
       throw new InvalidUseError(`${name} has a ${typeName(meant.flat()[at])}, whose text does not sort by time; ${advice}`);
     }
-    if (validationOf(codec) === undefined && countOf(keysOf(read)) < countOf(meant))
+    if (withoutSchema(codec) === codec && countOf(keysOf(read)) < countOf(meant))
       throw new InvalidUseError(`${name} is missing once the record is read back; store plain data, or use a schema that converts it back`);
   }
 }

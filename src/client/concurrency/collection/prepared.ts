@@ -1,5 +1,6 @@
 /** The part of a write that needs no transaction. */
 import { InvalidUseError } from "../../errors.ts";
+import { type Written, written } from "../../validation.ts";
 import { rejectChangedKeys } from "./changed-keys.ts";
 import { ENTRIES_MAX, tooManyEntries } from "./layout.ts";
 import type { Stored } from "./stored.ts";
@@ -11,8 +12,6 @@ export interface Prepared<T> {
   readonly record: T;
   /** For each declared index. */
   readonly entries: readonly (readonly string[])[];
-  /** It is derived from the stored record. */
-  readonly isUpdate: boolean;
 }
 
 /**
@@ -22,17 +21,15 @@ export interface Prepared<T> {
 export function prepare<T>(
   collection: Stored<T>,
   value: T,
-  stored = collection.layout.codec.encode(value),
+  { stored, record }: Written<T> = written(collection.layout.codec, value),
   updatedId?: string,
 ): Prepared<T> {
   const { layout } = collection;
-  // The indexes must see what the backfill would: JSON turns a date into a string.
-  const record = collection.decode(updatedId ?? "", stored);
   rejectChangedKeys(layout, value, record);
   const id = layout.idOf(record);
   if (id !== (updatedId ?? id)) throw new InvalidUseError("an update must not change a record's ID; delete it and put another");
   const entries = layout.indexes.map((index) => index.entriesOf(record, id));
   const count = entries.reduce((sum, { length }) => sum + length, 0);
   if (count > ENTRIES_MAX) throw tooManyEntries(`the indexes of ${layout.name}`, count);
-  return { id, stored, record, entries, isUpdate: updatedId !== undefined };
+  return { id, stored, record, entries };
 }

@@ -8,7 +8,7 @@ import { rpcError } from "../../../api/index.ts";
 import { EMPTY_BYTES } from "../../../base/bytes/bytes.ts";
 import { leaseId } from "../../ids.ts";
 import { LEASE_SCOPE } from "../../time-to-live.ts";
-import { rejectWriteBack, rewrite } from "../../validation.ts";
+import { rewrite } from "../../validation.ts";
 import { encodeRecord } from "../records.ts";
 import type { WriteOptions } from "../stm.ts";
 import type { StoredEntry } from "../stm-attempt.ts";
@@ -19,9 +19,6 @@ import type { Services } from "./services.ts";
 import { isPlaced, type Stored } from "./stored.ts";
 import { UniqueKeys } from "./unique-keys.ts";
 import { Unlisted } from "./unlisted.ts";
-
-/** The stored records that a transaction has returned. Each attempt has its own byte arrays. */
-export const returned = new WeakSet<Uint8Array>();
 
 interface Current extends StoredEntry {
   readonly owned: readonly string[];
@@ -79,22 +76,23 @@ export class RecordWrites<T> {
     options: WriteOptions,
   ): Promise<T | undefined> {
     const next = rewrite(this.#stored.layout.codec, stored, record, change);
-    return next && this.put(prepare(this.#stored, next.value, next.stored, id), options);
+    return next && this.put(prepare(this.#stored, next.record, next, id), options);
   }
 
   /** Stores the same bytes with another lease. False if the record does not exist. */
   async touch(id: string, options: WriteOptions): Promise<boolean> {
     const stored = await this.value(id);
-    if (stored !== undefined) await this.put(prepare(this.#stored, this.#stored.decode(id, stored), stored, id), options);
-    return stored !== undefined;
+    if (stored === undefined) return false;
+    const record = this.#stored.decode(id, stored);
+    await this.put(prepare(this.#stored, record, { stored, record }, id), options);
+    return true;
   }
 
   /** Returns the record as a read would. */
-  async put({ id, stored, record, entries, isUpdate }: Prepared<T>, options: WriteOptions | undefined): Promise<T> {
+  async put({ id, stored, record, entries }: Prepared<T>, options: WriteOptions | undefined): Promise<T> {
     const { layout } = this.#stored;
     const [current, registered] = await Promise.all([this.#current(id), this.registered()]);
     if (options?.keepLease === true && current.stored === undefined) throw rpcError("key-not-found");
-    if (!isUpdate && current.stored && returned.has(current.stored)) rejectWriteBack(layout.codec, [current.stored, stored]);
     const kept = current.stored === undefined ? [] : current.owned;
     const { backfill } = this.#services;
     backfill.resume();

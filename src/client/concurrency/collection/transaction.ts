@@ -3,6 +3,7 @@ import { InvalidUseError } from "../../errors.ts";
 import { keyPath } from "../../key-path.ts";
 import { FLAG, OptionNames } from "../../option-names.ts";
 import { checkOneLease } from "../../time-to-live.ts";
+import { type Reading, readingOf, written } from "../../validation.ts";
 import { RecordExistsError } from "../errors.ts";
 import type { WriteOptions } from "../stm.ts";
 import type { AnyTransaction } from "../stm-scope.ts";
@@ -10,7 +11,7 @@ import { RANGE_NAMES } from "./key-range.ts";
 import { listOf, partsIn } from "./layout.ts";
 import { prepare } from "./prepared.ts";
 import { idsInRange } from "./range-reads.ts";
-import { RecordWrites, returned } from "./record-writes.ts";
+import { RecordWrites } from "./record-writes.ts";
 import type { Services } from "./services.ts";
 import type { Stored } from "./stored.ts";
 import type { KeyParts, RecordRangeOptions } from "./types.ts";
@@ -23,6 +24,8 @@ export class RecordTransaction<T> {
   readonly #services: Services<T>;
   readonly #stored: Stored<T>;
   readonly #writes: RecordWrites<T>;
+  /** The records that the transaction has read, by ID. A put changes only the fields that differ. */
+  readonly #readings = new Map<string, Reading | undefined>();
 
   /** `timeoutMs` limits a wait for a backfill. */
   constructor(services: Services<T>, transaction: AnyTransaction, timeoutMs?: number) {
@@ -62,7 +65,12 @@ export class RecordTransaction<T> {
   }
 
   put(record: T, options?: WriteOptions): Promise<void> {
-    return this.#writes.scope.inOrder(async () => void (await this.#writes.put(prepare(this.#stored, record), checked("put", options))));
+    return this.#writes.scope.inOrder(async () => {
+      const whole = prepare(this.#stored, record);
+      const reading = this.#readings.get(whole.id);
+      const prepared = reading ? prepare(this.#stored, record, written(this.#stored.layout.codec, record, reading), whole.id) : whole;
+      await this.#writes.put(prepared, checked("put", options));
+    });
   }
 
   update(id: KeyParts, change: (record: T) => T, options?: WriteOptions): Promise<T | undefined> {
@@ -78,13 +86,19 @@ export class RecordTransaction<T> {
   }
 
   delete(id: KeyParts): Promise<boolean> {
-    return this.#writes.scope.inOrder(() => this.#writes.delete(keyPath(...listOf(id))));
+    return this.#writes.scope.inOrder(() => {
+      const path = keyPath(...listOf(id));
+      this.#readings.delete(path);
+      return this.#writes.delete(path);
+    });
   }
 
   async #get(id: string): Promise<T | undefined> {
     const { stored } = await this.#writes.scope.read(this.#stored.layout.records + id);
-    if (stored !== undefined) returned.add(stored);
-    return stored && this.#stored.decode(id, stored);
+    if (stored === undefined) return undefined;
+    const record = this.#stored.decode(id, stored);
+    this.#readings.set(id, readingOf(this.#stored.layout.codec, stored, record));
+    return record;
   }
 }
 
