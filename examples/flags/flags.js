@@ -28,7 +28,7 @@ const member = await joinCluster(config, { signal: stop.signal }).catch((error) 
 member.failed.then((error) => Promise.reject(error)); // Exits, so that the replica is restarted.
 
 const db = member.client.withValues(json());
-const flags = new Collection(db, "flags", { codec: json(), id: (flag) => flag.name, indexes: { team: { key: (flag) => flag.team } } });
+const flags = new Collection(db, "flags", { codec: json(), id: (flag) => flag.name, indexes: { team: { key: "team" } } });
 const audit = new Collection(db, "audit", { codec: json(), id: ({ flag }) => [flag.name, flag.version] });
 const announcements = new WorkQueue(db, "announcements");
 // Post to your chat here.

@@ -31,8 +31,13 @@ export const END_OF_PARTS = "!";
 export const ENTRIES_MAX = 60;
 const FORMATS: readonly unknown[] = ["json", "msgpack", "custom"];
 
-export function pathOf(part: Part): string {
-  return typeof part === "string" ? part : part.time;
+interface Field {
+  readonly names: readonly string[];
+  readonly isTime: boolean;
+}
+
+function fieldOf(part: Part): Field {
+  return typeof part === "string" ? { names: part.split("."), isTime: false } : { names: part.time.split("."), isTime: true };
 }
 
 export function tooManyKeys(count: number): string {
@@ -79,8 +84,8 @@ export class StoredIndex extends IndexKeys {
   readonly definition: Definition;
   /** The value of `definitionKey`. Equal definitions have the same text. */
   readonly text: string;
-  readonly #parts: readonly { readonly names: readonly string[]; readonly isTime: boolean }[];
-  readonly #where: readonly (readonly [names: readonly string[], constants: readonly unknown[]])[];
+  readonly parts: readonly Field[];
+  readonly conditions: readonly (Field & { readonly constants: readonly unknown[] })[];
 
   constructor(root: string, name: string, { format, parts, multi, unique, where }: Definition) {
     const conditions = Object.keys(where)
@@ -91,8 +96,8 @@ export class StoredIndex extends IndexKeys {
     super(root, `${name}.${hashOf(text)}${unique ? ".unique" : ""}${multi ? ".multi" : ""}`);
     this.definition = definition;
     this.text = text;
-    this.#parts = parts.map((part) => ({ names: pathOf(part).split("."), isTime: typeof part !== "string" }));
-    this.#where = conditions.map(([path, constants]) => [path.split("."), constants]);
+    this.parts = parts.map(fieldOf);
+    this.conditions = conditions.map(([path, constants]) => ({ ...fieldOf(path), constants }));
   }
 
   /** Undefined unless this release would store the same text under the same ID. */
@@ -110,8 +115,8 @@ export class StoredIndex extends IndexKeys {
    * @throws KeyPartError if a field cannot be a part, or there are too many keys
    */
   keysOf(value: unknown): string[] {
-    for (const [names, constants] of this.#where) if (!constants.includes(valueAt(value, names) ?? null)) return [];
-    const fields = this.#parts.map(({ names }) => valueAt(value, names));
+    for (const { names, constants } of this.conditions) if (!constants.includes(valueAt(value, names) ?? null)) return [];
+    const fields = this.parts.map(({ names }) => valueAt(value, names));
     if (fields.includes(undefined)) return [];
     if (this.definition.multi && fields.filter(Array.isArray).length > 1) throw new KeyPartError("only one of its fields may be a list");
     let keys = [""];
@@ -126,7 +131,7 @@ export class StoredIndex extends IndexKeys {
   }
 
   #encode(at: number, field: unknown): string {
-    const { names, isTime } = this.#parts[at] as { names: string[]; isTime: boolean };
+    const { names, isTime } = this.parts[at] as Field;
     const encoded = isTime ? encodeTime(field) : (encodePart(field) ?? (typeof field === "object" ? encodeTime(field) : undefined));
     if (encoded !== undefined) return closed(encoded);
     // The value may be personal data, so it stays out of the message.

@@ -5,6 +5,7 @@ import { isError } from "../base/is-error.ts";
 import { InvalidUseError, UndecodableError } from "./errors.ts";
 import { isPlain, typeName } from "./fingerprint.ts";
 import { isStandardSchema, type StandardSchema } from "./schema.ts";
+import { setFormat } from "./stored-format.ts";
 import { withCheck, withSchema } from "./validation.ts";
 
 /**
@@ -84,6 +85,7 @@ export function json<T>(check?: ((parsed: unknown) => T) | StandardSchema<unknow
     },
     decode: (encoded) => JSON.parse(utf8.decode(encoded)),
   };
+  setFormat(plain, "json");
   const codec = check === undefined ? (plain as Codec<T>) : withCheck(plain, check);
   readsInPlace.add(codec);
   return codec;

@@ -11,6 +11,7 @@ import type { Codec } from "./codec.ts";
 import { InvalidUseError } from "./errors.ts";
 import { isPlain, typeName } from "./fingerprint.ts";
 import { isStandardSchema, type StandardSchema } from "./schema.ts";
+import { setFormat } from "./stored-format.ts";
 import { withSchema } from "./validation.ts";
 
 /**
@@ -41,6 +42,7 @@ export function msgpack<T>(schema?: StandardSchema<unknown, T>): Codec<T> {
     decode: (bytes) => packr.unpack(bytes),
     takesBytes: true,
   };
+  setFormat(codec, "msgpack");
   return isStandardSchema(schema) ? withSchema(codec, schema) : (codec as Codec<T>);
 }
 

@@ -60,7 +60,7 @@ export function withoutSchema(codec: Codec<unknown>): Codec<unknown> {
   return validationOf(codec)?.plain ?? codec;
 }
 
-function validationOf<T>(codec: Pick<Codec<T>, "decode">): Validation<T> | undefined {
+export function validationOf<T>(codec: Pick<Codec<T>, "decode">): Validation<T> | undefined {
   return Reflect.get(codec.decode, VALIDATION);
 }
 

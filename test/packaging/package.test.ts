@@ -331,7 +331,7 @@ describe("the packed package", () => {
         const users = new Collection(client, "users", {
           codec: json<User>(),
           id: (user) => user.id,
-          indexes: { email: { unique: true, key: (user) => user.email } },
+          indexes: { email: { unique: true, key: "email" } },
         });
         const page: RecordPage<User> = await users.page({ index: "email" });
         void [page, DuplicateError, IndexNotReadyError, await users.getBy("email", "a")];

@@ -10,17 +10,26 @@ export interface Person {
   readonly score: number;
 }
 
-export function peopleOf({ Collection }: Pick<typeof Concurrency, "Collection">, client: EtcdClient) {
+const PATHS = { email: { unique: true, key: "email" }, team: { key: ["team", "score"] } } as const;
+/** The same indexes, as releases up to 0.10.0 declare them. */
+const FUNCTIONS = { email: { unique: true, key: ({ email }: Person) => email }, team: { key: ({ team, score }: Person) => [team, score] } };
+
+export function peopleOf(release: Pick<typeof Concurrency, "Collection">, client: EtcdClient) {
+  try {
+    return open(release, client, PATHS);
+  } catch {
+    return open(release, client, FUNCTIONS as never);
+  }
+}
+
+function open({ Collection }: Pick<typeof Concurrency, "Collection">, client: EtcdClient, indexes: typeof PATHS) {
   return new Collection(client, "people", {
     codec: {
       encode: (person: Person) => new TextEncoder().encode(JSON.stringify(person)),
       decode: (bytes: Uint8Array) => JSON.parse(new TextDecoder().decode(bytes)) as Person,
     },
     id: ({ tenant, number }) => [tenant, number] as const,
-    indexes: {
-      email: { unique: true, key: ({ email }) => email },
-      team: { key: ({ team, score }) => [team, score] as const },
-    },
+    indexes,
   });
 }
 

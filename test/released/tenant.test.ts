@@ -40,10 +40,10 @@ describe.each(releasesFrom("751ee3bc"))("a tenant's data of %s", (release) => {
     return server.client;
   }
 
-  it("is found by ID and by both indexes, without a backfill", async () => {
+  it("is found by ID and by both indexes, which a backfill fills", async () => {
     const client = await open("store");
     const people = peopleOf({ Collection }, client);
-    expect(await people.backfillProgress("email")).toEqual({ total: 4, remaining: 0 });
+    expect(await people.backfillProgress("email")).toEqual({ total: 4, remaining: 4 });
     expect((await people.page()).records).toEqual([ann, bob, withoutEmail, expiring]);
     expect(await people.get([bob.tenant, bob.number])).toEqual(bob);
     for (const person of [ann, bob, expiring]) expect(await people.getBy("email", person.email)).toEqual(person);

@@ -138,7 +138,7 @@ export class IndexNotReadyError extends ClientError {
     options?: { cause?: unknown },
   ) {
     const advice = hasOldWriter
-      ? "a replica without the index keeps writing, so try again once all replicas declare it"
+      ? "a replica of 0.10.0 or older keeps writing, so try again once all replicas are upgraded"
       : "try again later, or await indexed() first";
     super(
       "index-not-ready",
@@ -157,12 +157,11 @@ export class IndexMismatchError extends ClientError {
   /** Up to 100 such records. */
   readonly ids: readonly KeyParts[];
 
-  constructor({ collection, index, ids }: { collection: string; index: string; ids: readonly KeyParts[] }) {
-    const advice = "increase its version if its function or the schema has changed, or call rebuild() after plain puts";
+  constructor({ collection, index, ids, problem }: { collection: string; index: string; ids: readonly KeyParts[]; problem: string }) {
     super(
       "index-mismatch",
       GrpcCode.FailedPrecondition,
-      `the index ${index} of the collection ${collection} does not match its records; ${advice}`,
+      `the index ${index} of the collection ${collection} does not match its records: ${problem}`,
     );
     this.name = "IndexMismatchError";
     this.index = index;

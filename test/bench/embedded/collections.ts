@@ -41,7 +41,7 @@ async function openCollection(dist: string, dataDir: string): Promise<Users> {
   const users = new Collection(server.client, "users", {
     codec: json<User>(),
     id: (user) => user.id,
-    indexes: { email: { unique: true, key: (user: User) => user.email }, team: { key: (user: User) => user.team } },
+    indexes: { email: { unique: true, key: "email" }, team: { key: "team" } },
   });
   await users.indexed();
   return {

@@ -10,9 +10,10 @@ import {
   stm,
   WorkQueue,
 } from "../../../src/client/concurrency/index.ts";
-import { type EtcdClient, json, keyPath } from "../../../src/client/index.ts";
+import { type EtcdClient, keyPath } from "../../../src/client/index.ts";
+import { OldReplica } from "../../support/old-replica.ts";
 import { eventually } from "../../support/waiting.ts";
-import { started, withRole } from "./collection-setup.ts";
+import { folderOf, started, withRole } from "./collection-setup.ts";
 
 const schema = z.object({
   id: z.number(),
@@ -32,9 +33,9 @@ const open = (client: EtcdClient) =>
     schema,
     id: ({ id }) => id,
     indexes: {
-      time: { key: ({ room, at }) => [room, at] },
-      label: { keys: ({ labels, at }) => labels.map((label) => [label, at]) },
-      code: { unique: true, keys: ({ codes }) => codes },
+      time: { key: ["room", "at"] },
+      label: { keys: ["labels", "at"] },
+      code: { unique: true, keys: "codes" },
     },
   });
 const invalidUse = (text: string) => ({ reason: "invalid-use", message: expect.stringContaining(text) });
@@ -46,7 +47,7 @@ async function filled(...records: Booking[]) {
   const bookings = open(client);
   await bookings.indexed();
   for (const record of records) await bookings.put(record);
-  return { root, client, bookings, old: withoutIndexes(client) };
+  return { root, client, bookings, script: withoutIndexes(client), old: new OldReplica<Booking>(client, "bookings") };
 }
 
 describe("an index with several keys for a record", { timeout: 60_000 }, () => {
@@ -70,7 +71,7 @@ describe("an index with several keys for a record", { timeout: 60_000 }, () => {
     expect([await pages({ parts: ["z"] }), await pages({}), await pages({ descending: true })]).toEqual([
       [1, 4],
       [4, 1, 2],
-      [2, 1, 4],
+      [4, 1, 2],
     ]);
     expect((await bookings.updateAll({ index: "label" }, (one) => ({ ...one, labels: [...one.labels.slice(1), "c"] }))).count).toBe(3);
     expect([await pages({ parts: ["z"] }), await pages({ parts: ["c"] })]).toEqual([[4], [1, 2, 4]]);
@@ -93,35 +94,25 @@ describe("an index with several keys for a record", { timeout: 60_000 }, () => {
       .toEqualTypeOf<string>();
   });
 
-  it("is separate from an index of the same name with one key", async () => {
-    const { client, bookings } = await filled(booking(1, { labels: ["a", "b"] }));
-    const indexes = { label: { key: ({ labels }: Booking) => labels } };
-    await new Collection(client, "bookings", { schema, id: ({ id }) => id, indexes }).put(booking(2, { labels: ["a", "b"] }));
-    expect(idsOf((await bookings.page({ index: "label", parts: ["b"] })).records)).toEqual([1, 2]);
-  });
-
-  it("notices a function that returns fewer keys without a new version", async () => {
-    const { client } = await filled(booking(1, { labels: ["a", "b"] }));
-    const indexes = { label: { keys: ({ at }: Booking) => [["a", at]] } };
-    const changed = new Collection(client, "bookings", { schema, id: ({ id }) => id, indexes });
-    await expect(changed.page({ index: "label" })).rejects.toMatchObject({ reason: "index-mismatch" });
+  it("orders a record by its greatest key in a descending selection", async () => {
+    const { client, bookings } = await filled(...[["a", "y", "z"], ["b"], ["c"]].map((labels, id) => booking(id, { labels })));
+    const last = { index: "label", before: "z", descending: true, limit: 2 } as const;
+    const first = await bookings.page(last);
+    const second = await bookings.page({ ...last, cursor: first.next });
+    const back = await bookings.page({ ...last, cursor: second.previous });
+    const { value } = await stm(client, (tx) => bookings.in(tx).range(last));
+    expect([first.records, second.records, back.records, value].map(idsOf)).toEqual([[0, 2], [1], [0, 2], [0, 2]]);
   });
 
   it("accepts only as many keys as any program can replace", async () => {
-    const { client, bookings, old } = await filled(booking(1, { codes: texts(59) }));
+    const { client, bookings, old, script } = await filled(booking(1, { codes: texts(59) }));
     await bookings.put(booking(1, { at: 2, codes: texts(59, "other") }));
-    await expect(bookings.put(booking(2, { labels: texts(30), codes: texts(30) }))).rejects.toMatchObject(invalidUse("61 keys"));
+    for (const one of [bookings, script])
+      await expect(one.put(booking(2, { labels: texts(30), codes: texts(30) }))).rejects.toMatchObject(invalidUse("61 keys"));
     await old.put(booking(1, { labels: texts(200) }));
-    await bookings.indexed();
-    expect((await bookings.page({ index: "label" })).undecodable).toMatchObject([{ id: 1, error: invalidUse("200 keys") }]);
-    await old.delete(1);
-    expect(await client.count("bookings/index/", { prefix: true })).toBe(0);
-  });
-
-  it("rejects a text in place of the keys", async () => {
-    const indexes = { label: { keys: (text: string) => text as never } };
-    const words = new Collection(await started(), "words", { codec: json<string>(), id: (text) => text, indexes });
-    await expect(words.put("ab")).rejects.toMatchObject(invalidUse("must return an array"));
+    await expect(bookings.indexed()).rejects.toMatchObject({ ids: [1], message: expect.stringContaining("200 keys") });
+    await script.delete(1);
+    expect((await client.keys("bookings/index/", { prefix: true })).keys.filter(({ key }) => !key.endsWith("/definition"))).toEqual([]);
   });
 });
 
@@ -144,11 +135,13 @@ describe("a range in a transaction", { timeout: 60_000 }, () => {
 
   it.each<[string, (setup: Setup) => Promise<unknown>, number[] | undefined]>([
     ["enters", ({ bookings }) => bookings.put(booking(15)), [12, 15]],
-    ["enters through a program without the index", ({ old }) => old.put(booking(11)), [11, 12]],
+    ["enters through a program without the index", ({ script }) => script.put(booking(11)), [11, 12]],
+    ["enters through a replica of 0.10.0", ({ old }) => old.put(booking(11)), [11, 12]],
+    ["is written outside of it by a program without the index", ({ script }) => script.put(booking(20)), undefined],
     ["changes", ({ bookings }) => bookings.update(12, (one) => ({ ...one, labels: ["x"] })), [12]],
     ["is deleted", ({ bookings }) => bookings.delete(12), []],
     ["expires", (setup) => expire(setup, 12), []],
-    ["enters after the index was dropped", ({ old }) => old.dropOtherIndexes().then(() => old.put(booking(11))), [11, 12]],
+    ["enters after the index was dropped", ({ script }) => script.dropOtherIndexes().then(() => script.put(booking(11))), [11, 12]],
     ["is written outside of it", ({ bookings }) => bookings.put(booking(20)), undefined],
   ])("conflicts only if it must, when a record %s", async (_, disturb, after) => {
     for (const selection of [morning, { from: 10, before: 20 }]) {
@@ -160,7 +153,13 @@ describe("a range in a transaction", { timeout: 60_000 }, () => {
 
   it("conflicts if it was empty, even before the first record of the collection", async () => {
     const client = await started();
-    const unused = { root: client, client, bookings: open(client), old: withoutIndexes(client) };
+    const unused = {
+      root: client,
+      client,
+      bookings: open(client),
+      script: withoutIndexes(client),
+      old: new OldReplica<Booking>(client, "bookings"),
+    };
     for (const setup of [unused, await filled()])
       expect(await attempts(setup, morning, ({ old }) => old.put(booking(10)))).toEqual([[], [10]]);
   });
@@ -287,7 +286,7 @@ describe("a watch of a selection", { timeout: 60_000 }, () => {
 
 describe("a count", { timeout: 60_000 }, () => {
   it("has each record of the selection once, also one without entries", async () => {
-    const { root, bookings, old } = await filled(
+    const { root, bookings, old, script } = await filled(
       booking(1, { labels: ["x", "y"] }),
       booking(2, { at: 1, labels: ["x"] }),
       booking(3, { room: "b" }),
@@ -306,7 +305,7 @@ describe("a count", { timeout: 60_000 }, () => {
       ]);
     const expected = [4, 1, 0, 3, 1, 3, 2, 2];
     expect(await counts(bookings)).toEqual(expected);
-    await old.dropOtherIndexes();
+    await script.dropOtherIndexes();
     expect(await counts(bookings)).toEqual(expected);
     expect(await counts(open(root))).toEqual(expected.map(() => 0));
     // @ts-expect-error a string for a time
@@ -315,7 +314,7 @@ describe("a count", { timeout: 60_000 }, () => {
 
   it("has a record once that has both an entry and a mark, as after the console has deleted its folder", async () => {
     const { client, bookings } = await filled(booking(1));
-    await client.put(`bookings/index/time.1/pending/${keyPath(1)}`, "");
+    await client.put(`${await folderOf(client, "bookings", "time")}pending/${keyPath(1)}`, "");
     expect(await bookings.count({ index: "time" })).toBe(1);
   });
 });
@@ -334,11 +333,11 @@ describe("a collection", { timeout: 60_000 }, () => {
   });
 
   it("moves all keys of a touched record to a new lease, and then writes nothing", async () => {
-    const { client, bookings, old } = await filled();
+    const { client, bookings, script } = await filled();
     await bookings.put(booking(1, { labels: ["x", "y"] }), { ttlSeconds: 100 });
     for (const [one, ttlSeconds] of [
       [bookings, 1000],
-      [old, 5000],
+      [script, 5000],
     ] as const) {
       const before = await client.revision();
       expect(await Promise.all([1, 1, 1, 2].map((id) => one.touch(id, { ttlSeconds })))).toEqual([true, true, true, false]);
@@ -376,18 +375,26 @@ describe("a collection", { timeout: 60_000 }, () => {
     }
     expect([await bookings.putAll(reused()), await bookings.count(), (await bookings.getBy("code", "c99"))?.id]).toEqual([102, 101, 100]);
     await bookings.deleteAll({});
-    await expect(bookings.putAll([...many(200), booking(200, { codes: ["c199"] })])).rejects.toThrow(DuplicateError);
+    const duplicate = { reason: "duplicate", message: expect.stringContaining("position 200") };
+    await expect(bookings.putAll([...many(200), booking(200, { codes: ["c0"] })])).rejects.toMatchObject(duplicate);
     const { records } = await bookings.page({ limit: 1000 });
     expect([records.length > 100, records]).toEqual([true, many(records.length)]);
     await expect(bookings.putAll(booking(1) as never)).rejects.toMatchObject(invalidUse("needs an array"));
   });
 
+  it("names the invalid record of an import, and replaces the entries of a record after many new ones", async () => {
+    const { bookings } = await filled(booking(150, { room: "b" }));
+    await expect(bookings.putAll([...many(100), { id: 100 } as Booking])).rejects.toMatchObject(invalidUse("position 100"));
+    await bookings.putAll(many(200));
+    expect(await bookings.count({ index: "time", parts: ["b"] })).toBe(0);
+  });
+
   it("reports the progress of a backfill", async () => {
     const client = await started();
-    const [bookings, old] = [open(client), withoutIndexes(client)];
-    await old.putAll(many(10));
-    await client.put("bookings/indexes/time.1", "");
-    await client.put("bookings/index/time.1/pending/", keyPath(3));
+    const [bookings, old] = [open(client), new OldReplica(client, "bookings")];
+    await withoutIndexes(client).putAll(many(10));
+    await new Collection(client, "bookings", { schema, id: ({ id }) => id, indexes: { time: { key: ["room", "at"] } } }).indexed();
+    await client.put(`${await folderOf(client, "bookings", "time")}pending/`, keyPath(3));
     for (const id of [1, 8]) await old.put(booking(id));
     expect(await bookings.backfillProgress("time")).toEqual({ total: 10, remaining: 7 });
     expect(await bookings.backfillProgress("label")).toEqual({ total: 10, remaining: 10 });
@@ -401,7 +408,7 @@ it("takes a Temporal.Instant for the Date of its millisecond", async () => {
   const events = new Collection(client, "events", {
     schema: z.object({ id: z.number(), at: instant }),
     id: ({ id }) => id,
-    indexes: { at: { key: ({ at }) => at } },
+    indexes: { at: { key: { time: "at" } } },
   });
   const times = ["1969-12-31T23:59:59.9999Z", "2030-01-01T00:00:00Z", "2030-01-01T00:00:00.5000001Z"].map((text) =>
     Temporal.Instant.from(text),
@@ -423,8 +430,8 @@ it("takes a Temporal.Instant for the Date of its millisecond", async () => {
 
 it.each([
   [63, {}],
-  [42, { at: { key: ({ at }: Booking) => at } }],
-  [31, { at: { key: ({ at }: Booking) => at, unique: true } }],
+  [42, { at: { key: "at" } }],
+  [31, { at: { key: "at", unique: true } }],
 ])("a transaction creates at most %i records, as the manual says", { timeout: 60_000 }, async (most, indexes) => {
   const client = await started();
   const bookings = new Collection(client, "bookings", { schema, id: ({ id }) => id, indexes: indexes as IndexDefinitions<Booking> });

@@ -1,10 +1,12 @@
 /** The rules that `collection/layout.ts` states, on the inputs that have broken them. */
 import { describe, expect, it } from "vitest";
 import { z } from "zod";
-import { type ReadKeys, type Upkeep, upkeepOf } from "../../../src/base/collection-upkeep.ts";
+import { type Plan, planOf, type ReadKeys } from "../../../src/base/collection-plan.ts";
 import { Collection, DuplicateError, type IndexDefinitions, type RecordPageOptions, stm } from "../../../src/client/concurrency/index.ts";
 import { type EtcdClient, json, keyPath } from "../../../src/client/index.ts";
-import { started, withRole } from "./collection-setup.ts";
+import { msgpack } from "../../../src/client/msgpack.ts";
+import { OldReplica } from "../../support/old-replica.ts";
+import { folderOf, started, withRole } from "./collection-setup.ts";
 
 interface User {
   readonly id: number;
@@ -13,8 +15,8 @@ interface User {
   readonly visits?: number;
 }
 
-const email = { unique: true, key: (one: User) => one.email } as const;
-const team = { key: (one: User) => [one.team as string, one.id] as const };
+const email = { unique: true, key: "email" } as const;
+const team = { key: ["team", "id"] } as const;
 const user = (id: number, more: Partial<User> = {}): User => ({ id, email: `${id}@x`, team: "web", ...more });
 const idsOf = ({ records }: { records: readonly { id: number }[] }): number[] => records.map(({ id }) => id);
 const open = <const Indexes extends IndexDefinitions<User>>(client: EtcdClient, indexes: Indexes) =>
@@ -31,7 +33,7 @@ describe("a selection", { timeout: 60_000 }, () => {
   const year = (n: number): Date => new Date(Date.UTC(n, 0));
 
   it("is rejected if a type is wrong, or if a bulk call would be wider than it looks", async () => {
-    const indexes = { at: { key: (one: z.infer<typeof schema>) => [one.user, one.at] as const } };
+    const indexes = { at: { key: ["user", "at"] } } as const;
     const logins = new Collection(await started(), "logins", { schema, id: ({ id }) => id, indexes });
     for (const id of [0, 1, 2]) await logins.put({ id, user: "ann", at: year(2020 + id) });
     const [ann, unset] = [{ index: "at", parts: ["ann"] } as const, undefined as Date | undefined];
@@ -67,8 +69,9 @@ describe("a selection", { timeout: 60_000 }, () => {
   });
 
   it("compares a bound only with keys of its type", async () => {
-    const users = open(await started(), { mixed: { key: ({ id }) => [year(2020), 5, true, "a", ""][id] } });
-    await fill(users, 5);
+    const codec = msgpack<{ id: number; mixed: Date | number | string | boolean }>();
+    const users = new Collection(await started(), "users", { codec, id: ({ id }) => id, indexes: { mixed: { key: "mixed" } } });
+    await users.putAll([year(2020), 5, true, "a", ""].map((mixed, id) => ({ id, mixed })));
     const below = async (bound: Date | number | string): Promise<number[]> => idsOf(await users.page({ index: "mixed", before: bound }));
     expect([await below(year(2021)), await below(6), await below("b")]).toEqual([[0], [1], [4, 3]]);
     expect(idsOf(await users.page({ index: "mixed", from: 0 }))).toEqual([1]);
@@ -86,16 +89,20 @@ describe("a selection", { timeout: 60_000 }, () => {
     expect((await paths.page()).records).toEqual([["a0"]]);
   });
 
-  it("counts the records that a bulk call could not place", async () => {
+  it("has only the selected undecodable records in a bulk call", async () => {
     const client = await started();
-    await Promise.all(Array.from({ length: 15 }, (_, id) => open(client, {}).put(user(id, id < 12 ? { team: undefined } : {}))));
-    expect(await open(client, { team }).deleteAll({ index: "team", parts: ["web"] })).toEqual({ count: 3, skipped: 12, undecodable: [] });
+    await open(client, {}).putAll([user(0), user(1, { visits: 1 }), user(2, { team: "app" }), user(3, { team: undefined })]);
+    const strict = z.object({ id: z.number(), team: z.string(), visits: z.number() });
+    const users = new Collection(client, "users", { schema: strict, id: ({ id }) => id, indexes: { team } });
+    const web = { index: "team", parts: ["web"] } as const;
+    expect(await users.updateAll(web, (one) => one)).toMatchObject({ count: 1, skipped: 1, undecodable: [{ id: 0 }] });
+    expect(await users.deleteAll(web)).toEqual({ count: 2, skipped: 0, undecodable: [] });
   });
 
   it.each([false, true])("reaches a record that moves behind the cursor of a bulk call (compaction: %s)", async (compacts) => {
     const client = await started();
-    const users = open(client, { visits: { key: ({ id, visits }) => visits ?? id } });
-    await fill(users, 250);
+    const users = open(client, { visits: { key: "visits" } });
+    await users.putAll(Array.from({ length: 250 }, (_, id) => user(id, { visits: id })));
     await users.indexed();
     let moved: Promise<unknown> | undefined;
     const move = async (): Promise<void> => {
@@ -128,62 +135,59 @@ describe("a read by index", { timeout: 60_000 }, () => {
     await users.put(user(400, { email: "1@x" }));
     await users.put(user(401, { email: "2@x" }));
     await expect(users.update(1, (one) => ({ ...one, email: "1@x" }))).rejects.toThrow(DuplicateError);
-    await expect(users.indexed()).rejects.toMatchObject({ reason: "index-mismatch", index: "email", ids: [1, 999] });
+    await expect(users.indexed()).rejects.toMatchObject({ reason: "index-mismatch", index: "email", ids: [1, 2, 999] });
     await users.rebuild();
     expect((await users.getBy("email", "new"))?.id).toBe(1);
   });
 
-  it.each([0, 200])("fails if the index function has changed the key of record %i", async (id) => {
+  it.each<[string, (client: EtcdClient, entry: string) => Promise<unknown>]>([
+    ["has lost its entry", (client, entry) => client.delete(entry)],
+    ["has lost its key in a plain put", (client) => plainPut(client, user(599, { team: undefined }))],
+    ["is not JSON", (client) => client.put(`users/records/${keyPath(599)}`, "{")],
+  ])("has a check that finds a record which %s", async (_, disturb) => {
     const client = await started();
-    const before = open(client, { email });
-    await fill(before, 200);
-    await before.put(user(id, { email: "Ada@x" }));
-    await before.indexed();
-    const lower = { unique: true, key: (one: User) => one.email.toLowerCase() } as const;
-    const [after, mismatch] = [open(client, { email: lower }), { reason: "index-mismatch", ids: [id] }];
-    await expect(after.indexed()).rejects.toMatchObject(mismatch);
-    await expect(after.page({ index: "email", descending: true })).rejects.toMatchObject(mismatch);
-    // The first use compares the first records.
-    if (id === 0) await expect(after.put(user(300, { email: "Ada@x" }))).rejects.toMatchObject(mismatch);
-    expect((await open(client, { email: { ...lower, version: 2 } }).getBy("email", "ada@x"))?.id).toBe(id);
-  });
-
-  it("fails for a changed function although every record is newer than its entry", async () => {
-    const client = await started();
-    const before = open(client, { email });
-    await fill(before, 20);
-    await before.indexed();
-    await before.updateAll({}, (one) => ({ ...one, visits: 1 }));
-    const after = open(client, { email: { unique: true, key: (one) => one.email.toUpperCase() } });
-    await expect(after.getBy("email", "1@X")).rejects.toMatchObject({ reason: "index-mismatch" });
-  });
-
-  it("returns records that were stored without a generated field of their key", async () => {
-    const client = await started();
-    await fill(open(client, {}), 3);
-    const schema = z.object({ id: z.number(), at: z.number().default(() => Date.now()) });
-    const users = new Collection(client, "users", { schema, id: ({ id }) => id, indexes: { at: { key: ({ at }) => at } } });
+    const users = open(client, { team });
+    await users.putAll(Array.from({ length: 600 }, (_, id) => user(id)));
     await users.indexed();
-    const { records } = await users.page({ index: "at" });
-    expect(records).toHaveLength(3);
+    await disturb(client, `${await folderOf(client, "users", "team")}entries/${keyPath.prefix("web", 599)}!${keyPath(599)}`);
+    await expect(users.indexed()).rejects.toMatchObject({ reason: "index-mismatch", ids: [599] });
   });
+
+  it.each([{ key: "role" }, { key: "id", where: { role: "member" } }] as const)(
+    "reports a field that is only a default: %j",
+    async (role) => {
+      const client = await started();
+      await fill(open(client, {}), 3);
+      const schema = z.object({ id: z.number(), role: z.string().default("member") });
+      const users = new Collection(client, "users", { schema, id: ({ id }) => id, indexes: { role } });
+      await expect(users.indexed()).rejects.toMatchObject({ ids: [0, 1, 2], message: expect.stringContaining("role is not stored") });
+      await users.updateAll({}, (one) => one);
+      await users.indexed();
+      expect(await users.count({ index: "role" })).toBe(3);
+    },
+  );
 });
 
 describe("a unique index", { timeout: 60_000 }, () => {
-  const versionTwo = { email: { ...email, version: 2 } };
+  const versionTwo = { email: { ...email, where: { team: ["web", "app"] } } } as const;
+  const rewrite = async (client: EtcdClient, from: number): Promise<void> => {
+    for (let id = from; id < 1100; id++) await new OldReplica(client, "users").put(user(id));
+  };
 
   it.each<[string, (client: EtcdClient) => Promise<unknown>, IndexDefinitions<User>?]>([
-    ["a script has rewritten 300 records", (client) => open(client, {}).updateAll({ from: 800 }, (one) => ({ ...one, visits: 1 }))],
-    ["a script has rewritten all records", (client) => open(client, {}).updateAll({}, (one) => ({ ...one, visits: 1 }))],
+    ["0.10.0 has rewritten 300 records", (client) => rewrite(client, 800)],
+    ["0.10.0 has rewritten all records", (client) => rewrite(client, 0)],
     ["it was dropped", (client) => open(client, {}).dropOtherIndexes()],
     ["0.9.0 has completed another version", (client) => client.delete("users/unique/", { prefix: true }), versionTwo],
+    ["nothing, in a program without it", async () => undefined, {}],
     [
-      "0.9.0 has begun a rebuild",
+      "a rebuild has crashed, in a program without it",
       async (client) => {
-        await client.delete("users/unique/", { prefix: true });
-        await client.delete("users/index/", { prefix: true });
-        for (const key of ["users/index/email.1.unique/pending/", "users/indexes/email.1.unique"]) await client.put(key, "");
+        const folder = await folderOf(client, "users", "email");
+        await client.delete(`${folder}entries/`, { prefix: true });
+        await client.put(`${folder}pending/`, "");
       },
+      {},
     ],
   ])("rejects a duplicate after %s", async (_, disturb, indexes = { email }) => {
     const client = await started();
@@ -193,16 +197,15 @@ describe("a unique index", { timeout: 60_000 }, () => {
     await expect(open(client, indexes).put(user(2000, { email: "1099@x" }))).rejects.toThrow(DuplicateError);
   });
 
-  it("rejects a duplicate after the console has deleted a folder of a collection from 0.9.0", async () => {
+  it("rejects a duplicate after the console has deleted a folder", async () => {
     const client = await started();
     await fill(open(client, {}), 300);
     await open(client, { email }).indexed();
-    await client.delete("users/unique/", { prefix: true });
     const read: ReadKeys = async ({ key }) => {
       const { kvs, revision } = await client.range(key, { prefix: true });
       return { revision: BigInt(revision), kvs: kvs.map((kv) => ({ ...kv, lease: "0" })) };
     };
-    const { writes } = (await upkeepOf({ key: "users/records/tenant/", isPrefix: true }, read)) as Upkeep;
+    const { writes } = (await planOf({ key: "users/records/tenant/", isPrefix: true }, read)) as Plan;
     for (const { key, value } of writes) await (value === undefined ? client.delete(key, { prefix: true }) : client.put(key, value));
     await expect(open(client, { email }).put(user(2000, { email: "299@x" }))).rejects.toThrow(DuplicateError);
   });
@@ -216,27 +219,32 @@ describe("a unique index", { timeout: 60_000 }, () => {
     await next.put(user(1, { team: "app" }));
     const signUp = (id: number) => old.put({ id, email: "1@x", team: "web" });
     await expect(signUp(2)).rejects.toThrow(DuplicateError);
-    // The record is no longer pending then, but skipped.
-    await old.indexed();
-    await expect(signUp(2)).rejects.toThrow(DuplicateError);
     await signUp(1);
+  });
+
+  it("lists each shared key once, also across the pages of its entries", async () => {
+    const client = await started();
+    const emailOf = (id: number): string => (id < 999 ? `a${id}` : id < 1001 ? "b" : id < 2100 ? "c" : "d");
+    await open(client, {}).putAll(Array.from({ length: 2102 }, (_, id) => user(id, { email: emailOf(id) })));
+    const duplicates = [{ key: "b", ids: [999, 1000] }, { key: "c" }, { key: "d", ids: [2100, 2101] }];
+    await expect(open(client, { email }).indexed()).rejects.toMatchObject({ duplicates });
   });
 
   it("delays only writes of new keys, and none in its first backfill", async () => {
     const client = await started();
     await fill(open(client, {}), 3000);
-    const isFilling = async (version: number): Promise<boolean> =>
-      (await client.count(`users/index/email.${version}.unique/entries/`, { prefix: true })) < 3000;
+    const isFilling = async (): Promise<boolean> =>
+      (await client.keys("users/index/", { prefix: true })).keys.some(({ key }) => key.endsWith("/pending/"));
     const first = open(client, { email });
     await first.put(user(5000));
-    expect(await isFilling(1)).toBe(true);
+    expect(await isFilling()).toBe(true);
     await first.indexed();
     const second = open(client, versionTwo);
     await second.update(2999, (one) => ({ ...one, visits: 1 }));
-    expect(await isFilling(2)).toBe(true);
+    expect(await isFilling()).toBe(true);
     await expect(second.put(user(5001), { timeoutMs: 100 })).rejects.toMatchObject({ reason: "index-not-ready" });
     await second.put(user(5001));
-    expect(await isFilling(2)).toBe(false);
+    expect(await isFilling()).toBe(false);
   });
 
   it.each([
@@ -255,7 +263,7 @@ describe("a unique index", { timeout: 60_000 }, () => {
       if (hasRun) return;
       hasRun = true;
       await rival.put(user(2, { email: "1@x" }));
-      if (isRewritten) await open(client, {}).update(2, (one) => ({ ...one, visits: 1 }));
+      if (isRewritten) await new OldReplica<User>(client, "users").update(2, (one) => ({ ...one, visits: 1 }));
     });
     await expect(written).rejects.toThrow(DuplicateError);
   });
@@ -269,7 +277,7 @@ describe("a unique index", { timeout: 60_000 }, () => {
       client,
       async (tx) => {
         await users.in(tx).put(user(1));
-        await open(client, {}).put(user(id++));
+        await new OldReplica(client, "users").put(user(id++));
       },
       { attemptsMax: 10 },
     );

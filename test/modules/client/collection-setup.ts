@@ -35,3 +35,10 @@ export async function withRole(
   };
   return [login("root"), login("tenant")];
 }
+
+/** The prefix of the keys of the only registered index with this name. */
+export async function folderOf(client: EtcdClient, collection: string, index: string): Promise<string> {
+  const { keys } = await client.keys(`${collection}/indexes/${index}.`, { prefix: true });
+  if (keys.length !== 1) throw new Error(`${keys.length} indexes have the name ${index}`);
+  return `${keys[0]?.key.replace("/indexes/", "/index/")}/`;
+}

@@ -3,8 +3,9 @@ import { describe, expect, expectTypeOf, it } from "vitest";
 import { z } from "zod";
 import { Collection, Counter, DuplicateError, stm, WorkQueue } from "../../../src/client/concurrency/index.ts";
 import { type EtcdClient, json, keyPath } from "../../../src/client/index.ts";
+import { OldReplica } from "../../support/old-replica.ts";
 import { eventually } from "../../support/waiting.ts";
-import { started } from "./collection-setup.ts";
+import { folderOf, started } from "./collection-setup.ts";
 
 const schema = z.object({ id: z.number(), email: z.string().optional(), team: z.string(), score: z.number().default(0) });
 type User = z.infer<typeof schema>;
@@ -16,7 +17,7 @@ const newUsers = (client: EtcdClient) =>
   new Collection(client, "users", {
     schema,
     id: ({ id }) => id,
-    indexes: { email: { unique: true, key: ({ email }) => email }, team: { key: ({ team, score }) => [team, score] } },
+    indexes: { email: { unique: true, key: "email" }, team: { key: ["team", "score"] } },
   });
 
 async function filled(client: EtcdClient, count: number): Promise<void> {
@@ -32,17 +33,22 @@ describe("a collection", { timeout: 60_000 }, () => {
     await users.put(user(7, { score: 1.5 }));
     const stored = async (): Promise<string[]> =>
       (await client.range("users/", { prefix: true })).kvs.map(({ key, value }) => `${key} ${value}`);
-    const registrations = ["users/indexes/email.1.unique ", "users/indexes/team.1 "];
-    const completed = "users/unique/email/completed ";
-    expect(await stored()).toEqual([
-      "users/index/email.1.unique/entries/7@x$/!#a7 ",
-      "users/index/team.1/entries/web$/#a1_5/!#a7 ",
-      ...registrations,
-      'users/owned/#a7 {"keys":["email.1.unique/entries/7@x$/!#a7","team.1/entries/web$/#a1_5/!#a7"]}',
+    const [email, team] = ["email.4335806348.unique", "team.1808707334"];
+    const fixed = [
+      `users/index/${email}/definition {"format":"json","parts":["email"],"multi":false,"unique":true,"where":{}}`,
+      `users/index/${team}/definition {"format":"json","parts":["team","score"],"multi":false,"unique":false,"where":{}}`,
+      `users/indexes/${email} `,
+      `users/indexes/${team} `,
+      "users/unique/email/completed ",
+    ];
+    const own = [
+      `users/index/${email}/entries/7@x$/!#a7 `,
+      `users/index/${team}/entries/web$/#a1_5/!#a7 `,
+      `users/owned/#a7 {"keys":["${email}/entries/7@x$/!#a7","${team}/entries/web$/#a1_5/!#a7"]}`,
       'users/records/#a7 {"id":7,"email":"7@x","team":"web","score":1.5}',
-      completed,
-    ]);
-    expect([await oldUsers(client).delete(7), await users.delete(7), await stored()]).toEqual([true, false, [...registrations, completed]]);
+    ];
+    expect(await stored()).toEqual([...fixed, ...own].sort());
+    expect([await oldUsers(client).delete(7), await users.delete(7), await stored()]).toEqual([true, false, fixed]);
     expectTypeOf(users.getBy).parameter(0).toEqualTypeOf<"email">();
     expectTypeOf(users.get).parameter(0).toEqualTypeOf<number>();
   });
@@ -78,7 +84,7 @@ describe("a collection", { timeout: 60_000 }, () => {
     await expect(users.page({ ...selection, parts: ["web2"], cursor: first.next })).rejects.toMatchObject({ reason: "invalid-cursor" });
   });
 
-  it("reports the duplicates that a program without the index has written", async () => {
+  it("reports the duplicates from before the index", async () => {
     const client = await started();
     await filled(client, 200);
     await oldUsers(client).put(user(200, { email: "1@x" }));
@@ -88,7 +94,7 @@ describe("a collection", { timeout: 60_000 }, () => {
     expect((await users.getBy("email", "2@x"))?.id).toBe(2);
     await users.update(200, (one) => ({ ...one, email: "own" }));
     await users.indexed();
-    await oldUsers(client).put(user(201));
+    await new OldReplica(client, "users").put(user(201));
     await expect(users.put(user(202, { email: "201@x" }))).rejects.toThrow(DuplicateError);
   });
 
@@ -102,7 +108,7 @@ describe("a collection", { timeout: 60_000 }, () => {
   it("reports an undecodable record by its key, and reaches the others", async () => {
     const client = await started();
     await filled(client, 3);
-    await client.put("users/records/#a1", "{");
+    await client.put("users/records/#a1", JSON.stringify({ ...user(1), email: 5 }));
     const users = newUsers(client);
     for (const index of [undefined, "team"] as const)
       expect(await users.page({ index })).toMatchObject({
@@ -115,45 +121,17 @@ describe("a collection", { timeout: 60_000 }, () => {
     expect(await users.page({ index: "team" })).toMatchObject({ records: { length: 3 }, undecodable: [] });
   });
 
-  it("places the records that a program with a narrower schema has skipped", async () => {
+  it("places and protects the records that the schema of the backfill rejects", async () => {
     const client = await started();
     await filled(client, 30);
-    const users = newUsers(client);
-    await users.indexed();
-    const narrow = new Collection(client, "users", {
-      schema: schema.extend({ age: z.number() }),
-      id: ({ id }) => id,
-      indexes: { team: { key: ({ team }) => team } },
-    });
-    await filled(client, 30);
-    await narrow.indexed();
-    expect(await users.page({ index: "team" })).toMatchObject({ records: { length: 30 }, undecodable: [] });
-  });
-
-  it("finds and protects a record that another program has skipped, behind many that nobody decodes", async () => {
-    const client = await started();
-    const users = newUsers(client);
-    await users.indexed();
-    const indexes = { email: { unique: true, key: ({ email }: { email?: string | undefined }) => email } };
+    const indexes = { email: { unique: true, key: "email" } } as const;
     const narrow = new Collection(client, "users", { schema: schema.extend({ age: z.number() }), id: ({ id }) => id, indexes });
-    const untyped = new Collection(client, "users", { schema: z.object({ id: z.number() }), id: ({ id }) => id });
-    for (let id = 0; id < 12; id++) await untyped.put({ id });
-    const skipped = async (id: number): Promise<string> => {
-      await oldUsers(client).put(user(id));
-      await narrow.indexed();
-      return `${id}@x`;
-    };
-    expect(await users.getBy("email", await skipped(20))).toEqual(user(20));
-    await users.indexed();
-    await expect(users.put(user(30, { email: await skipped(21) }))).rejects.toThrow(DuplicateError);
-    await users.indexed();
-    const email = await skipped(22);
-    expect((await stm(client, (tx) => users.in(tx).getBy("email", email))).value).toEqual(user(22));
-    await oldUsers(client).put(user(31, { email: await skipped(23) }));
     await narrow.indexed();
-    await expect(users.indexed()).rejects.toThrow(DuplicateError);
-    // They may belong to another tenant.
-    expect((await users.page({ index: "email", parts: ["20@x"] })).undecodable).toEqual([]);
+    await expect(narrow.create({ ...user(40, { email: "20@x" }), age: 1 })).rejects.toThrow(DuplicateError);
+    await expect(narrow.getBy("email", "20@x")).rejects.toMatchObject({ reason: "undecodable" });
+    expect(await narrow.page({ index: "email", parts: ["20@x"] })).toMatchObject({ records: [], undecodable: [{ id: 20 }] });
+    expect([await narrow.count({ index: "email" }), await narrow.getBy("email", "40@x")]).toEqual([30, undefined]);
+    expect(await newUsers(client).getBy("email", "20@x")).toEqual(user(20));
   });
 
   it("completes a unique index although more records share a key than a transaction can compare", async () => {
@@ -172,7 +150,9 @@ describe("a collection", { timeout: 60_000 }, () => {
     await users.indexed();
     await oldUsers(client).dropOtherIndexes();
     await users.put(user(2));
-    await eventually(async () => expect(await client.count("users/index/email.1.unique/entries/", { prefix: true })).toBe(2));
+    await eventually(async () =>
+      expect(await client.count(`${await folderOf(client, "users", "email")}entries/`, { prefix: true })).toBe(2),
+    );
   });
 
   it("rewrites and deletes more records than a transaction can, each once", async () => {
@@ -184,7 +164,7 @@ describe("a collection", { timeout: 60_000 }, () => {
     expect([(await users.get(50))?.score, (await users.deleteAll(selection)).count, (await users.deleteAll(selection)).count]).toEqual([
       150, 250, 0,
     ]);
-    expect(await client.count("users/", { prefix: true })).toBe(3 + 4 * 50);
+    expect(await client.count("users/", { prefix: true })).toBe(5 + 4 * 50);
   });
 
   it("ends a record's index keys with its lease, also after an update and a backfill", async () => {
@@ -196,7 +176,7 @@ describe("a collection", { timeout: 60_000 }, () => {
     await users.indexed();
     await users.update(1, (one) => ({ ...one, score: 9 }));
     await client.leases.revoke((await client.get(`${users.prefix}#a1`))?.lease ?? 0n);
-    expect([await client.count("users/", { prefix: true }), idsOf(await users.page({ index: "team" }))]).toEqual([3 + 4, [2]]);
+    expect([await client.count("users/", { prefix: true }), idsOf(await users.page({ index: "team" }))]).toEqual([5 + 4, [2]]);
   });
 
   it("is rebuilt after plain writes, and drops the indexes of other programs", async () => {
@@ -210,7 +190,7 @@ describe("a collection", { timeout: 60_000 }, () => {
     await users.put(user(1));
     expect(idsOf(await users.page({ index: "team" }))).toEqual([1, 2, 0]);
     expect([await oldUsers(client).dropOtherIndexes(), await client.count("users/index", { prefix: true })]).toEqual([
-      ["email.1.unique", "team.1"],
+      ["email.4335806348.unique", "team.1808707334"],
       0,
     ]);
     expect(idsOf(await users.page({ index: "team" }))).toEqual([1, 2, 0]);
@@ -221,7 +201,7 @@ describe("a collection", { timeout: 60_000 }, () => {
     ["a collection's name must be", (client) => new Collection(client, "a/b", { schema, id: () => 1 })],
     [
       "has no option uniq",
-      (client) => new Collection(client, "a", { schema, id: () => 1, indexes: { a: { key: () => 1, ...{ uniq: true } } } }),
+      (client) => new Collection(client, "a", { schema, id: () => 1, indexes: { a: { key: "id", ...{ uniq: true } } } }),
     ],
     ["does not match its schema", (client) => newUsers(client).put({ id: 1 } as User)],
     ["is not unique", (client) => newUsers(client).getBy("team" as never, "" as never)],

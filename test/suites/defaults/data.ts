@@ -21,8 +21,8 @@ export interface User {
 }
 
 export const USER_INDEXES = {
-  email: { unique: true, key: (user: User): string => user.email },
-  team: { key: (user: User): string => user.team },
+  email: { unique: true, key: "email" },
+  team: { key: "team" },
 } as const;
 
 export const usersOf = (client: EtcdClient): Collection<User, string, typeof USER_INDEXES> =>

@@ -1,39 +1,42 @@
 /**
- * Registers an index and completes it: first the records from before it, then those that programs
- * without it have written. All progress is stored, so any process continues after a crash.
+ * Registers an index and completes it: first the records from before it, then those that replicas of
+ * 0.10.0 have marked. All progress is stored, so any process continues after a crash.
  */
 import { isRpcError } from "../../../api/index.ts";
 import { EMPTY_BYTES, utf8Bytes, utf8Text } from "../../../base/bytes/bytes.ts";
 import { Deadline } from "../../deadline.ts";
 import { isDeadlineExceeded } from "../../errors.ts";
-import { compare, op } from "../../txn.ts";
-import { IndexNotReadyError } from "../errors.ts";
+import { op } from "../../txn.ts";
+import { DuplicateError, IndexNotReadyError } from "../errors.ts";
 import type { WaitOptions } from "../session.ts";
 import type { AnyTransaction } from "../stm-scope.ts";
 import { Batches } from "./batches.ts";
 import { endOf, type Index } from "./layout.ts";
+import { readMarks } from "./pending-marks.ts";
 import { RecordWrites } from "./record-writes.ts";
-import { cannotWrite, DUPLICATES_MAX, despiteCompaction, isPlaced, type Stored, WAIT_MS } from "./stored.ts";
+import { cannotWrite, despiteCompaction, type Stored, WAIT_MS } from "./stored.ts";
 import type { BackfillProgress } from "./types.ts";
-import { duplicateIn } from "./unique-keys.ts";
-import type { Verifier } from "./verifier.ts";
+import { requireNoDuplicates } from "./unique-keys.ts";
 
 /**
  * Beside a busy old replica, a run need not end. A waiting call therefore also checks its progress.
  */
 const POLL_MS = 250;
 
+/** The objects that all calls of one `Collection` share. */
+export interface Services<T> {
+  readonly stored: Stored<T>;
+  readonly backfill: Backfill<T>;
+}
+
 export class Backfill<T> {
   readonly #stored: Stored<T>;
-  readonly #verifier: Verifier<T>;
-  readonly #running = new Map<Index<T>, Promise<void>>();
-  readonly #knownCompleted = new Set<Index<T>>();
+  readonly #running = new Map<Index, Promise<boolean>>();
   #mayWrite = true;
   #hasResumed = false;
 
-  constructor(stored: Stored<T>, verifier: Verifier<T>) {
+  constructor(stored: Stored<T>) {
     this.#stored = stored;
-    this.#verifier = verifier;
   }
 
   /**
@@ -46,15 +49,18 @@ export class Backfill<T> {
   }
 
   /** Completes the index in the background. The next use tries again if that fails. */
-  start(index: Index<T>): void {
+  start(index: Index): void {
     if (!this.#mayWrite || this.#running.has(index)) return;
-    this.run(index).catch((error: unknown) => {
-      if (isRpcError(error, "permission-denied")) this.#mayWrite = false;
+    const checked = this.run(index).then((hasFilled) => (hasFilled ? requireNoDuplicates(this.#stored, index, {}) : undefined));
+    checked.catch((error: unknown) => {
+      if (error instanceof DuplicateError) this.#stored.warn(index, "several records have the same key; indexed() lists them");
+      else if (isRpcError(error, "permission-denied")) this.#mayWrite = false;
       else if (!this.#stored.client.closed) this.#stored.warn(index, `its backfill has stopped until its next use: ${error}`);
     });
   }
 
-  run(index: Index<T>): Promise<void> {
+  /** Resolves with whether this run has passed the last record. */
+  run(index: Index): Promise<boolean> {
     const running = this.#running.get(index) ?? this.#complete(index).finally(() => this.#running.delete(index));
     this.#running.set(index, running);
     return running;
@@ -65,13 +71,13 @@ export class Backfill<T> {
    * The backfill continues after the timeout.
    * @throws IndexNotReadyError
    */
-  async wait(index: Index<T>, pendingMax: number, { timeoutMs = WAIT_MS, signal }: WaitOptions): Promise<boolean> {
+  async wait(index: Index, pendingMax: number, { timeoutMs = WAIT_MS, signal }: WaitOptions): Promise<boolean> {
     const stored = this.#stored;
     const deadline = new Deadline(stored.client.clock, timeoutMs, signal);
     try {
       const isDone = this.run(index).then(() => true);
       while (!(await Promise.race([isDone, deadline.pause(POLL_MS)])))
-        if ((await stored.waiting(index, pendingMax, { signal: deadline.signal, revision: 0 })).ids !== undefined) break;
+        if ((await readMarks(stored, index, pendingMax, { signal: deadline.signal, revision: 0 }))[0].ids !== undefined) break;
       return true;
     } catch (cause) {
       if (cannotWrite(cause)) return false;
@@ -84,7 +90,7 @@ export class Backfill<T> {
   }
 
   /** It reads the stored progress, so every program reports the same. */
-  async progress(index: Index<T>, options: WaitOptions | undefined): Promise<BackfillProgress> {
+  async progress(index: Index, options: WaitOptions | undefined): Promise<BackfillProgress> {
     const { client, layout } = this.#stored;
     const counted = { prefix: true, countOnly: true } as const;
     const progress = await despiteCompaction(async (): Promise<BackfillProgress> => {
@@ -107,117 +113,67 @@ export class Backfill<T> {
   }
 
   /** Empties the index, and registers it for a backfill from the start. */
-  async reset(index: Index<T>, options: WaitOptions): Promise<void> {
-    const emptied = [index.entries, index.skipped, index.duplicates].map((folder) => op.delete(folder, { prefix: true }));
+  async reset(index: Index, options: WaitOptions): Promise<void> {
+    const puts = registrationOf(index).map(([key, value]) => op.put(key, value));
     await this.#stored.client
       .txn()
-      .do(...emptied, op.put(index.registration, EMPTY_BYTES), op.put(index.pending, EMPTY_BYTES))
+      .do(op.delete(index.entries, { prefix: true }), ...puts)
       .commit(options);
   }
 
-  /** @throws DuplicateError with the first duplicates that the backfill has found, if they still exist */
-  async requireNoDuplicates(index: Index<T>, options: WaitOptions): Promise<void> {
-    const { client } = this.#stored;
-    for (let more = index.isUnique; more;) {
-      const marks = await client.keys(index.duplicates, { ...options, prefix: true, limit: DUPLICATES_MAX });
-      const groups: string[][] = [];
-      for (const { key, modRevision } of marks.keys) {
-        const { keys } = await client.keys(index.entries + key.slice(index.duplicates.length), {
-          ...options,
-          prefix: true,
-          limit: DUPLICATES_MAX,
-        });
-        if (keys.length > 1) groups.push(keys.map((entry) => entry.key));
-        else
-          await client
-            .txn()
-            .if(compare.modRevision(key, "=", modRevision))
-            .do(op.delete(key))
-            .commit(options);
-      }
-      if (groups.length > 0) throw duplicateIn(this.#stored, index, groups);
-      more = marks.more;
-    }
-  }
-
-  async #complete(index: Index<T>): Promise<void> {
+  async #complete(index: Index): Promise<boolean> {
     const batches = new Batches(this.#stored.client, undefined);
-    for (let isDone = false; !isDone;) {
+    for (let hasFilled = false; ;) {
       const step = await batches.next((transaction, size) => this.#step(index, transaction, size));
-      if (step.hasDuplicates) this.#stored.warn(index, "several records have the same key; indexed() lists them");
-      isDone = step.isDone;
+      if (step === "done") return hasFilled;
+      hasFilled ||= step === "filled";
     }
-    await this.#markCompleted(index);
-    const { client, triedUpTo } = this.#stored;
-    const { keys, revision } = await client.keys(index.skipped, {
-      prefix: true,
-      limit: 1,
-      minModRevision: this.#stored.untriedFrom(index),
-    });
-    if (keys.length === 0) return;
-    for (let after: string | undefined = ""; after !== undefined;) {
-      const last: string = after;
-      after = await batches.next((transaction, size) => this.#retrySkipped(index, transaction, last, size));
-    }
-    triedUpTo.set(index, revision);
   }
 
-  /** An index that 0.9.0 has completed lacks the key, so every program checks it once. */
-  async #markCompleted(index: Index<T>): Promise<void> {
-    if (!index.isUnique || this.#knownCompleted.has(index)) return;
-    const { client } = this.#stored;
-    if ((await client.get(index.completed)) === undefined)
-      await client.put(index.completed, EMPTY_BYTES, { retry: "always" }).catch((error) => cannotWrite(error) || Promise.reject(error));
-    this.#knownCompleted.add(index);
-  }
-
-  #writesIn(transaction: AnyTransaction): RecordWrites<T> {
-    return new RecordWrites({ stored: this.#stored, backfill: this, verifier: this.#verifier }, transaction);
-  }
-
-  /** Returns the ID after which to continue. */
-  async #retrySkipped(index: Index<T>, transaction: AnyTransaction, after: string, size: number): Promise<string | undefined> {
-    const writes = this.#writesIn(transaction);
-    if ((await writes.scope.read(index.registration)).stored === undefined) return undefined;
-    const { ids, more } = await this.#idsAfter(writes, index.skipped, after, size);
-    await writes.preload(ids);
-    for (const id of ids) {
-      const stored = await writes.value(id);
-      if (stored !== undefined && !isPlaced(this.#stored.placeOf(index, id, stored))) {
-        this.#stored.warn(index, "it lacks records that the schema rejects; a page of the whole index lists them");
-        continue;
-      }
-      await writes.reindex(index, [id]);
-      writes.scope.delete(index.skipped + id);
-    }
-    return more ? ids.at(-1) : undefined;
-  }
-
-  async #idsAfter({ scope }: RecordWrites<T>, folder: string, after: string, limit: number): Promise<{ ids: string[]; more: boolean }> {
-    const [from, end] = [`${folder}${after}\0`, endOf(folder)];
-    const { keys, more } = await scope.attempt.peek((options) => this.#stored.client.keys(from, { ...options, end, limit }));
-    return { ids: keys.map(({ key }) => key.slice(folder.length)), more };
-  }
-
-  /** It ends once a batch has taken all pending records, because new ones may never stop. */
-  async #step(index: Index<T>, transaction: AnyTransaction, size: number): Promise<{ isDone: boolean; hasDuplicates: boolean }> {
-    const writes = this.#writesIn(transaction);
+  /** It is done once a batch has taken all marked records, because new ones may never stop. */
+  async #step(index: Index, transaction: AnyTransaction, size: number): Promise<"more" | "filled" | "done"> {
+    const stored = this.#stored;
+    const writes = new RecordWrites({ stored, backfill: this }, transaction);
     const { scope } = writes;
-    const [registration, progress] = await Promise.all([scope.read(index.registration), scope.read(index.pending)]);
+    const [registration, cursor] = await Promise.all([scope.read(index.registration), scope.read(index.pending)]);
     if (registration.stored === undefined) {
-      scope.put(index.registration, EMPTY_BYTES);
-      scope.put(index.pending, EMPTY_BYTES);
-      return { isDone: false, hasDuplicates: false };
+      // An index that only other programs declare stays dropped.
+      if (!stored.layout.indexes.includes(index)) return "done";
+      for (const [key, value] of registrationOf(index)) scope.put(key, value);
+      return "more";
+    }
+    const read = (folder: string, range: Parameters<Stored<T>["folder"]>[1]) =>
+      scope.attempt.peek((at) => stored.folder(folder, range, at));
+    if (cursor.stored === undefined) {
+      const marks = await read(index.pending, { after: "", limit: size });
+      await writes.preload([...marks.kvs.keys()], false);
+      for (const id of marks.kvs.keys()) {
+        await writes.reindex(index, id);
+        scope.delete(index.pending + id);
+      }
+      return marks.last === undefined ? "done" : "more";
     }
     // A record that appears meanwhile is no conflict: its writer has seen the registration.
-    const folder = progress.stored === undefined ? index.pending : this.#stored.layout.records;
-    const { ids, more } = await this.#idsAfter(writes, folder, utf8Text(progress.stored ?? EMPTY_BYTES), size);
-    const hasDuplicates = await writes.reindex(index, ids);
-    if (progress.stored === undefined) for (const id of ids) scope.delete(index.pending + id);
-    if (progress.stored === undefined) return { isDone: !more, hasDuplicates };
-    if (more) scope.put(index.pending, utf8Bytes(ids.at(-1) as string));
+    const [{ records, owned }, after] = [stored.layout, utf8Text(cursor.stored)];
+    const { kvs, last } = await read(records, { after, limit: size });
+    const lists = await read(owned, { after, last });
+    for (const [id, kv] of kvs) {
+      scope.adopt(records + id, kv);
+      scope.adopt(owned + id, lists.kvs.get(id));
+      await writes.reindex(index, id);
+    }
+    if (last !== undefined) scope.put(index.pending, utf8Bytes(last));
     else scope.delete(index.pending);
-    if (!more && index.isUnique) scope.put(index.completed, EMPTY_BYTES);
-    return { isDone: false, hasDuplicates };
+    if (last === undefined && index.isUnique) scope.put(index.completed, EMPTY_BYTES);
+    return last === undefined ? "filled" : "more";
   }
+}
+
+/** The puts that register an index, for a backfill from the start. */
+function registrationOf(index: Index): [key: string, value: Uint8Array][] {
+  return [
+    [index.registration, EMPTY_BYTES],
+    [index.definitionKey, utf8Bytes(index.text)],
+    [index.pending, EMPTY_BYTES],
+  ];
 }

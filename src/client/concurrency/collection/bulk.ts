@@ -2,19 +2,21 @@
  * Writes many records in batches.
  *
  * Invariants:
- * 1. Each record that is in a selection throughout the call is passed to `write`, or is counted in
- *    the result's `skipped`. No record is written twice, or after it has left the selection.
+ * 1. Each record that is in a selection throughout the call is passed to `write`. No record is
+ *    written twice, or after it has left the selection.
  * 2. An import is a sequence of puts. Its batches commit in order, so a failure leaves a prefix.
  */
 import { unlessAborted } from "../../deadline.ts";
+import { InvalidUseError, UndecodableError } from "../../errors.ts";
+import { DuplicateError } from "../errors.ts";
 import type { WaitOptions } from "../session.ts";
 import type { WriteOptions } from "../stm.ts";
 import type { AnyTransaction } from "../stm-scope.ts";
+import type { Services } from "./backfill.ts";
 import { Batches } from "./batches.ts";
 import { type Prepared, prepare } from "./prepared.ts";
 import { RecordWrites } from "./record-writes.ts";
 import type { Found, Selection } from "./selection.ts";
-import type { Services } from "./services.ts";
 import type { BulkResult, UndecodableRecord } from "./types.ts";
 
 const REPORTED_MAX = 100;
@@ -36,8 +38,7 @@ export async function writeSelection<T>(
     const outcomes: Outcome[] = [];
     for (const one of found) {
       const stored = await writes.value(one.id);
-      const isSelected = stored !== undefined && (await selection.stillHas(one, stored, writes.scope));
-      outcomes.push(stored !== undefined && isSelected === true ? await write(writes, one.id, stored) : isSelected);
+      outcomes.push(stored !== undefined && (await selection.stillHas(one.id, stored, writes)) && (await write(writes, one.id, stored)));
     }
     return outcomes;
   };
@@ -45,7 +46,7 @@ export async function writeSelection<T>(
   const undecodable = new Map<string, UndecodableRecord>();
   // The pages of an index can have a record more than once.
   const seen = new Set<string>();
-  let [count, rejected, unplaced] = [0, 0, 0];
+  let [count, skipped] = [0, 0];
   for await (const page of selection.pages({ ...options, limit: PAGE_SIZE })) {
     const found = selection.index === undefined ? page.kvs : page.kvs.filter(({ id }) => !seen.has(id) && seen.add(id));
     const outcomes: Outcome[] = [];
@@ -54,12 +55,11 @@ export async function writeSelection<T>(
         ...(await batches.next((transaction, size) => writeBatch(found.slice(outcomes.length, outcomes.length + size), transaction))),
       );
     const failures = outcomes.filter((outcome) => typeof outcome === "object");
-    for (const one of [...failures, ...page.unplaced.first]) if (undecodable.size < REPORTED_MAX) undecodable.set(one.key, one);
+    for (const one of failures) if (undecodable.size < REPORTED_MAX) undecodable.set(one.key, one);
     count += outcomes.filter((outcome) => outcome === true).length;
-    rejected += failures.length;
-    unplaced = page.unplaced.count;
+    skipped += failures.length;
   }
-  return { count, skipped: rejected + unplaced, undecodable: [...undecodable.values()] };
+  return { count, skipped, undecodable: [...undecodable.values()] };
 }
 
 /** Returns the number of records. It holds one batch of them at a time. */
@@ -72,17 +72,21 @@ export async function putAll<T>(
   const batches = new Batches(services.stored.client, options.signal);
   const waiting: Prepared<T>[] = [];
   let count = 0;
+  /** If the last batch had only new records, the next one reads nothing, and its commit checks that. */
+  let areNew = false;
   const writeBatch = async (transaction: AnyTransaction, size: number): Promise<number> => {
     const writes = new RecordWrites(services, transaction, options.timeoutMs);
+    const { attempt } = writes.scope;
     const batch = waiting.slice(0, size);
-    await writes.preload(batch.map(({ id }) => id));
-    for (const [at, index] of services.stored.layout.indexes.entries())
-      if (index.isUnique)
-        await writes.unique.preload(
-          index,
-          batch.flatMap(({ entries }) => entries[at] ?? []),
-        );
-    for (const one of batch) await writes.put(one, lifetime);
+    const assumesNew = areNew && !attempt.isRetry;
+    await writes.preloadPuts(batch, assumesNew);
+    areNew = true;
+    for (const [at, one] of batch.entries())
+      try {
+        if (await writes.put(one, lifetime)) areNew = false;
+      } catch (error) {
+        throw assumesNew && isRejection(error) ? attempt.restart() : atPosition(error, count + at);
+      }
     return batch.length;
   };
   const flush = async (): Promise<void> => {
@@ -91,12 +95,27 @@ export async function putAll<T>(
   const run = async (): Promise<void> => {
     for await (const record of records) {
       options.signal?.throwIfAborted();
-      // The source may reuse the object for its next record.
-      if (waiting.push(prepare(services.stored, record)) >= batches.size) await flush();
+      try {
+        // The source may reuse the object for its next record.
+        waiting.push(prepare(services.stored, record));
+      } catch (error) {
+        throw atPosition(error, count + waiting.length);
+      }
+      if (waiting.length >= batches.size) await flush();
     }
     while (waiting.length > 0) await flush();
   };
   // The source may stall.
   await unlessAborted(run(), options.signal);
   return count;
+}
+
+function isRejection(error: unknown): error is Error {
+  return [InvalidUseError, UndecodableError, DuplicateError].some((type) => error instanceof type);
+}
+
+/** An ID may be personal data, and an invalid record may have none, so the message has the position. */
+function atPosition(error: unknown, position: number): unknown {
+  if (isRejection(error)) error.message = `putAll rejected the record at position ${position}, counted from 0: ${error.message}`;
+  return error;
 }

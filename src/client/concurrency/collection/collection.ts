@@ -1,5 +1,6 @@
 /** Records with declared indexes. `layout.ts` has their keys and invariants. */
 import { EMPTY_BYTES } from "../../../base/bytes/bytes.ts";
+import { IndexKeys } from "../../../base/stored-index.ts";
 import type { EtcdClient } from "../../client.ts";
 import { bytes } from "../../codec.ts";
 import { Deadline } from "../../deadline.ts";
@@ -13,15 +14,14 @@ import { IndexNotReadyError } from "../errors.ts";
 import type { WaitOptions } from "../session.ts";
 import { stm, type WriteOptions } from "../stm.ts";
 import type { AnyTransaction } from "../stm-scope.ts";
-import { Backfill } from "./backfill.ts";
+import { Backfill, type Services } from "./backfill.ts";
 import { type BulkWrite, putAll, writeSelection } from "./bulk.ts";
-import { RANGE_NAMES, requireExplicit } from "./key-range.ts";
+import { entriesWith, RANGE_NAMES, requireExplicit } from "./key-range.ts";
 import { Layout, listOf } from "./layout.ts";
 import { RecordWatcher } from "./record-watcher.ts";
 import { RecordWrites } from "./record-writes.ts";
 import { Selection } from "./selection.ts";
-import type { Services } from "./services.ts";
-import { DUPLICATES_MAX, Stored } from "./stored.ts";
+import { DUPLICATES_MAX, hasInstant, Stored } from "./stored.ts";
 import { RecordTransaction, WRITE_NAMES } from "./transaction.ts";
 import type {
   BackfillProgress,
@@ -32,6 +32,7 @@ import type {
   IndexDefinitions,
   IndexKey,
   KeyParts,
+  KeysByIndex,
   RecordPage,
   RecordPageOptions,
   RecordSelection,
@@ -39,8 +40,8 @@ import type {
   UndecodableRecord,
   UniqueIndex,
 } from "./types.ts";
-import { duplicateIn } from "./unique-keys.ts";
-import { Verifier } from "./verifier.ts";
+import { duplicateIn, requireNoDuplicates } from "./unique-keys.ts";
+import { verify } from "./verify.ts";
 
 const SELECTION_NAMES = { ...RANGE_NAMES, ...CALL_NAMES } as const;
 const SELECTION_OPTIONS = new OptionNames<RecordSelection>(SELECTION_NAMES);
@@ -51,8 +52,8 @@ const WATCH_OPTIONS = new OptionNames<RecordWatchOptions>({ ...RANGE_NAMES, from
 const WRITE_OPTIONS = new OptionNames<WriteOptions & WaitOptions>({ ...WRITE_NAMES, ...CALL_NAMES });
 
 /**
- * Records of one type, found by their ID or by indexes. Every write keeps the indexes right, also in
- * a program that does not declare all of them. A new index is filled in the background.
+ * Records of one type, found by their ID or by indexes. Every write keeps all registered indexes
+ * exact, also those that its program does not declare. A new index is filled in the background.
  */
 export class Collection<T, Id extends KeyParts = KeyParts, const Indexes extends IndexDefinitions<T> = IndexDefinitions<T>> {
   /** The prefix of the records' keys, for watches and views. Each key ends with the `keyPath` of its ID. */
@@ -65,8 +66,7 @@ export class Collection<T, Id extends KeyParts = KeyParts, const Indexes extends
   /** Sends no request. @throws InvalidUseError */
   constructor(client: Pick<EtcdClient, "text">, name: string, options: CollectionOptions<T, Id, Indexes>) {
     this.#stored = new Stored(client.text().withValues(bytes), new Layout(name, options));
-    const verifier = new Verifier(this.#stored);
-    this.#services = { stored: this.#stored, backfill: new Backfill(this.#stored, verifier), verifier };
+    this.#services = { stored: this.#stored, backfill: new Backfill(this.#stored) };
     this.prefix = this.#stored.layout.records;
   }
 
@@ -83,18 +83,22 @@ export class Collection<T, Id extends KeyParts = KeyParts, const Indexes extends
     const path = keyPath(...listOf(id));
     const kv = await this.#stored.client.get(this.prefix + path, options);
     if (kv !== undefined) this.#services.backfill.resume();
-    return kv && this.#stored.decode(path, kv.value);
+    return kv && this.#stored.hasId(kv.value, id) ? this.#stored.decode(path, kv.value) : undefined;
   }
 
   /**
    * Finds a record by a unique index.
-   * @throws IndexNotReadyError, IndexMismatchError, UndecodableError, or DuplicateError if a
-   * program without the index has given the key to several records
+   * @throws IndexNotReadyError, UndecodableError, or DuplicateError if records from before the
+   * index share the key
    */
-  async getBy<Name extends UniqueIndex<Indexes>>(name: Name, key: IndexKey<Indexes[Name]>, options?: WaitOptions): Promise<T | undefined> {
+  async getBy<Name extends UniqueIndex<Indexes>>(
+    name: Name,
+    key: IndexKey<T, Indexes[Name]>,
+    options?: WaitOptions,
+  ): Promise<T | undefined> {
     WAIT_OPTIONS.check("getBy", options);
     const index = this.#stored.layout.index(name, true);
-    const same = index.entriesWith(key as KeyParts);
+    const same = entriesWith(index, key as KeyParts);
     const { kvs } = await Selection.ofKey(this.#services, index, same).page({ ...options, limit: DUPLICATES_MAX });
     const holders = kvs.filter(({ record, undecodable }) => record !== undefined || undecodable !== undefined);
     if (holders.length > 1) throw duplicateIn(this.#stored, index, [holders.map(({ id }) => same + id)]);
@@ -104,15 +108,15 @@ export class Collection<T, Id extends KeyParts = KeyParts, const Indexes extends
 
   /**
    * Reads one page of an index or of the IDs. Its cursors never leave the selection.
-   * @throws IndexNotReadyError, IndexMismatchError, InvalidCursorError
+   * @throws IndexNotReadyError, InvalidCursorError
    */
   async page<const Given extends RecordPageOptions<keyof Indexes & string>>(
-    selection?: CheckedSelection<Given, Id, Indexes, undefined>,
+    selection?: CheckedSelection<Given, Id, KeysByIndex<T, Indexes>, undefined>,
   ): Promise<RecordPage<T>> {
     const options: RecordPageOptions = selection === undefined ? {} : selection;
     PAGE_OPTIONS.check("page", options);
-    const { kvs, unplaced, ...place } = await Selection.of(this.#services, options).page(options);
-    const [records, undecodable]: [T[], UndecodableRecord[]] = [[], [...unplaced.first]];
+    const { kvs, ...place } = await Selection.of(this.#services, options).page(options);
+    const [records, undecodable]: [T[], UndecodableRecord[]] = [[], []];
     for (const one of kvs) {
       if (one.record !== undefined) records.push(one.record);
       if (one.undecodable !== undefined) undecodable.push(one.undecodable);
@@ -123,10 +127,10 @@ export class Collection<T, Id extends KeyParts = KeyParts, const Indexes extends
   /**
    * Yields the records of a selection in order, reading them in pages. Each that stays in it appears
    * once. `timeoutMs` applies to each page.
-   * @throws UndecodableError, IndexNotReadyError, IndexMismatchError
+   * @throws UndecodableError, IndexNotReadyError
    */
   async *records<const Given extends Omit<RecordPageOptions<keyof Indexes & string>, "limit" | "cursor">>(
-    selection?: CheckedSelection<Given, Id, Indexes, undefined, Omit<RecordPageOptions, "limit" | "cursor">>,
+    selection?: CheckedSelection<Given, Id, KeysByIndex<T, Indexes>, undefined, Omit<RecordPageOptions, "limit" | "cursor">>,
   ): AsyncGenerator<T, void, undefined> {
     const options: RecordPageOptions = selection === undefined ? {} : selection;
     RECORDS_OPTIONS.check("records", options);
@@ -135,10 +139,10 @@ export class Collection<T, Id extends KeyParts = KeyParts, const Indexes extends
 
   /**
    * Counts the records of a selection by their keys. An index sees a plain put only after `rebuild`.
-   * @throws IndexNotReadyError, IndexMismatchError
+   * @throws IndexNotReadyError
    */
   async count<const Given extends RecordSelection<keyof Indexes & string>>(
-    selection?: CheckedSelection<Given, Id, Indexes, undefined, RecordSelection>,
+    selection?: CheckedSelection<Given, Id, KeysByIndex<T, Indexes>, undefined, RecordSelection>,
   ): Promise<number> {
     const options: RecordSelection = selection === undefined ? {} : selection;
     SELECTION_OPTIONS.check("count", options);
@@ -151,7 +155,7 @@ export class Collection<T, Id extends KeyParts = KeyParts, const Indexes extends
    * @throws InvalidUseError
    */
   watch<const Given extends RecordWatchOptions<keyof Indexes & string>>(
-    selection?: CheckedSelection<Given, Id, Indexes, undefined, RecordWatchOptions>,
+    selection?: CheckedSelection<Given, Id, KeysByIndex<T, Indexes>, undefined, RecordWatchOptions>,
   ): RecordWatcher<T> {
     const options: RecordWatchOptions = selection === undefined ? {} : selection;
     WATCH_OPTIONS.check("watch", options);
@@ -177,7 +181,8 @@ export class Collection<T, Id extends KeyParts = KeyParts, const Indexes extends
   /**
    * Puts the records in order, and returns their number. It is not atomic: it commits in batches, so
    * repeat it after a failure. It has no timeout by default.
-   * @throws DuplicateError, IndexNotReadyError
+   * @throws DuplicateError, InvalidUseError, IndexNotReadyError. The message of the first two has the
+   * position of the rejected record.
    */
   async putAll(records: Iterable<T> | AsyncIterable<T>, options: WriteOptions & WaitOptions = {}): Promise<number> {
     if (typeof records !== "object" || records === null || !(Symbol.iterator in records || Symbol.asyncIterator in records))
@@ -199,6 +204,7 @@ export class Collection<T, Id extends KeyParts = KeyParts, const Indexes extends
     const path = keyPath(...listOf(id));
     const run = async ({ signal }: Deadline): Promise<boolean> => {
       const { ttlSeconds, timeoutMs } = { ...options };
+      if (hasInstant(id) && (await this.get(id, { signal })) === undefined) return false;
       const key = client.encodeKey(this.prefix + path);
       // A record's keys share its lease, so its own key stands for all.
       const isInTime = async (): Promise<boolean> =>
@@ -233,7 +239,7 @@ export class Collection<T, Id extends KeyParts = KeyParts, const Indexes extends
    * be idempotent. If `change` returns undefined, the record stays as it is.
    */
   updateAll<const Given extends RecordSelection<keyof Indexes & string>>(
-    selection: CheckedSelection<Given, Id, Indexes, never>,
+    selection: CheckedSelection<Given, Id, KeysByIndex<T, Indexes>, never>,
     change: (record: T) => T | undefined,
   ): Promise<BulkResult> {
     return this.#inBatches("updateAll", selection, async (writes, id, value) => {
@@ -249,7 +255,7 @@ export class Collection<T, Id extends KeyParts = KeyParts, const Indexes extends
 
   /** Deletes each record of the selection. It is not atomic, as {@link updateAll}. */
   deleteAll<const Given extends RecordSelection<keyof Indexes & string>>(
-    selection: CheckedSelection<Given, Id, Indexes, never>,
+    selection: CheckedSelection<Given, Id, KeysByIndex<T, Indexes>, never>,
   ): Promise<BulkResult> {
     return this.#inBatches("deleteAll", selection, (writes, id) => writes.delete(id));
   }
@@ -258,18 +264,18 @@ export class Collection<T, Id extends KeyParts = KeyParts, const Indexes extends
    * Resolves when all declared indexes are complete, and every record matches its entries. That
    * reads all records. It has no timeout by default.
    * @throws DuplicateError if existing records share the key of a unique index
-   * @throws IndexMismatchError after plain puts, or if an index has changed without a new `version`
+   * @throws IndexMismatchError after plain puts, or if an indexed field is only a schema's default
    */
   indexed(options: WaitOptions = {}): Promise<void> {
-    const { backfill, verifier } = this.#services;
+    const { backfill } = this.#services;
     return this.#within("indexed", options, async (deadline) => {
       const call = { signal: deadline.signal };
       const { indexes } = this.#stored.layout;
       do {
         // A run that is about to end has not seen the latest writes.
         for (const index of indexes) await deadline.race(backfill.run(index).then(() => backfill.run(index)));
-      } while (!(await verifier.verify(indexes, call)));
-      for (const index of indexes) await backfill.requireNoDuplicates(index, call);
+      } while (!(await verify(this.#stored, call)));
+      for (const index of indexes) await requireNoDuplicates(this.#stored, index, call);
     });
   }
 
@@ -291,8 +297,8 @@ export class Collection<T, Id extends KeyParts = KeyParts, const Indexes extends
   }
 
   /**
-   * Deletes the indexes and versions that this program does not declare, and returns their names. Call
-   * it when no other program needs them: one that does would fill them again.
+   * Deletes the indexes that this program does not declare, and returns their stored names. Call it
+   * when no other program needs them: one that does would fill them again.
    */
   async dropOtherIndexes(options?: WaitOptions): Promise<string[]> {
     WAIT_OPTIONS.check("dropOtherIndexes", options);
@@ -302,11 +308,11 @@ export class Collection<T, Id extends KeyParts = KeyParts, const Indexes extends
       .map(({ key }) => key.slice(layout.registrations.length))
       .filter((id) => !layout.indexes.some((index) => index.id === id));
     for (const id of others) {
-      const completed = layout.completedOf(layout.registrations + id);
+      const { registration, folder, isUnique, completed } = new IndexKeys(layout.root, id);
       await client
         .txn()
-        .do(op.delete(layout.registrations + id), op.delete(`${layout.indexFolders}${id}/`, { prefix: true }))
-        .do(...(completed === undefined ? [] : [op.put(completed, EMPTY_BYTES)]))
+        .do(op.delete(registration), op.delete(folder, { prefix: true }))
+        .do(...(isUnique ? [op.put(completed, EMPTY_BYTES)] : []))
         .commit(options);
     }
     return others;

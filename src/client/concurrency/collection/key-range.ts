@@ -7,15 +7,18 @@
  */
 import { isRpcError, RangeRequest } from "../../../api/index.ts";
 import { compareBytes, utf8Bytes, utf8Text } from "../../../base/bytes/bytes.ts";
+import { closed, encodePart, encodeTime, STRING_END } from "../../../base/key-parts.ts";
+import { END_OF_PARTS, valueAt } from "../../../base/stored-index.ts";
 import { prefixEnd } from "../../coding.ts";
 import { narrow } from "../../cursor-page.ts";
 import { InvalidUseError } from "../../errors.ts";
-import { type KeyPart, keyPath } from "../../key-path.ts";
+import { typeName } from "../../fingerprint.ts";
+import { checkedPart, type KeyPart, keyPath } from "../../key-path.ts";
 import { op } from "../../txn.ts";
 import type { WaitOptions } from "../session.ts";
-import { endOf, listOf } from "./layout.ts";
+import { endOf, type Index, listOf } from "./layout.ts";
 import type { Stored } from "./stored.ts";
-import type { KeyParts, RecordSelection } from "./types.ts";
+import type { KeyParts, RecordPageOptions, RecordSelection } from "./types.ts";
 
 export const RANGE_NAMES = { index: true, parts: true, from: true, before: true } as const;
 
@@ -26,7 +29,14 @@ const TYPES = [
   { name: "boolean", from: "#~", end: "$" },
   { name: "string", from: "$", end: undefined },
 ] as const;
-type PartType = (typeof TYPES)[number];
+/** JSON stores a date as a text of fixed length, which an index without a mark keeps. */
+const DATE_TEXT = { name: "date", from: "0", end: ":" } as const;
+type PartType = (typeof TYPES)[number] | typeof DATE_TEXT;
+
+interface Part {
+  readonly text: string;
+  readonly type: PartType;
+}
 
 /** Undefined if the key has no further part. */
 function typeAt(key: string, offset: number): PartType | undefined {
@@ -34,8 +44,46 @@ function typeAt(key: string, offset: number): PartType | undefined {
   return TYPES.find(({ from, end }) => rest >= from && (end === undefined || rest < end));
 }
 
-function typeOf(part: KeyPart): PartType {
-  return typeAt(keyPath(part), 0) as PartType;
+/** Encodes the parts as the index does, from position `first` on. @throws InvalidUseError */
+function encoded(index: Index | undefined, parts: readonly KeyPart[], first = 0): Part[] {
+  return parts.map((part, at) => {
+    const isMarked = index?.parts[first + at]?.isTime === true;
+    const isTime = typeof part === "object" && ["Date", "Temporal.Instant"].includes(typeName(part));
+    const text = checkedPart((one) => (isMarked || isTime ? encodeTime(one) : undefined) ?? encodePart(one), part);
+    if (isTime && !isMarked && index?.definition.format === "json") return { text: text.slice(1), type: DATE_TEXT };
+    return { text, type: typeAt(text || STRING_END, 0) as PartType };
+  });
+}
+
+function prefixOf(parts: readonly Part[]): string {
+  return parts.map(({ text }) => closed(text)).join("");
+}
+
+/** As `keyPath`, but an instant keeps all its digits. */
+function pathOf(parts: readonly Part[]): string {
+  if (parts.length === 0) throw new InvalidUseError("a key needs at least one part");
+  return prefixOf(parts.slice(0, -1)) + (parts.at(-1)?.text || STRING_END);
+}
+
+/** Differs from the ID's `keyPath` if an instant in it is finer than a millisecond. */
+export function exactPathOf(id: KeyParts): string {
+  return pathOf(encoded(undefined, listOf(id)));
+}
+
+export function tooFineError(): InvalidUseError {
+  const remedy = 'call round({ smallestUnit: "millisecond", roundingMode: "floor" }), and add another part to keep IDs distinct';
+  return new InvalidUseError(`an instant in an ID must be a whole millisecond; ${remedy}`);
+}
+
+/** The prefix of the entries with exactly this key. @throws InvalidUseError */
+export function entriesWith(index: Index, key: KeyParts): string {
+  try {
+    const [parts, { length }] = [encoded(index, listOf(key)), index.parts];
+    if (parts.length !== length) throw new Error(`it has ${parts.length} parts instead of ${length}`);
+    return index.entries + prefixOf(parts) + END_OF_PARTS;
+  } catch (error) {
+    throw new InvalidUseError(`a key of the index ${index.name} is invalid: ${(error as Error).message}`);
+  }
 }
 
 function keysOfType(prefix: string, { from, end }: PartType): [from: string, end: string] {
@@ -47,7 +95,7 @@ export function isWithin({ key: from, rangeEnd, countOnly }: RangeRequest, key: 
 }
 
 /** The order of the store, which differs from that of JavaScript's strings. */
-export function compareKeys(a: string, b: string): number {
+function compareKeys(a: string, b: string): number {
   return compareBytes(utf8Bytes(a), utf8Bytes(b));
 }
 
@@ -69,28 +117,29 @@ export class KeyRange {
   /** The prefix of the keys that have the selection's parts, and more. */
   readonly stem: Uint8Array;
   readonly request: RangeRequest;
-  /** It has neither parts nor bounds. */
-  readonly isWhole: boolean;
   readonly #folder: string;
-  readonly #isOfIds: boolean;
-  readonly #parts: readonly KeyPart[];
-  readonly #bounds: readonly (readonly KeyPart[])[];
+  readonly #index: Index | undefined;
+  readonly #direction: number;
+  readonly #parts: readonly Part[];
+  readonly #bounds: readonly (readonly Part[])[];
 
-  /** @throws InvalidUseError */
-  constructor(folder: string, { parts = [], from, before }: RecordSelection, isOfIds = false) {
+  /** Without `index`, the keys in `folder` are IDs. @throws InvalidUseError */
+  constructor(folder: string, index: Index | undefined, { parts = [], from, before, descending }: RecordPageOptions) {
     if (!Array.isArray(parts)) throw new InvalidUseError("parts must be an array, such as [tenant]");
-    const stem = folder + keyPath.prefix(...parts);
+    this.#parts = encoded(index, parts);
+    const stem = folder + prefixOf(this.#parts);
+    if (index === undefined && stem !== folder + keyPath.prefix(...parts)) throw tooFineError();
     this.stem = utf8Bytes(stem);
     this.request = RangeRequest.create({ key: this.stem, rangeEnd: prefixEnd(this.stem) });
     this.#folder = folder;
-    this.#isOfIds = isOfIds;
-    this.#parts = parts;
-    this.#bounds = [from, before].filter((bound): bound is KeyParts => bound !== undefined).map(listOf);
-    this.isWhole = parts.length + this.#bounds.length === 0;
+    this.#index = index;
+    this.#direction = descending === true ? -1 : 1;
+    const bounds = [from, before].map((bound) => (bound === undefined ? undefined : encoded(index, listOf(bound), parts.length)));
+    this.#bounds = bounds.filter((bound) => bound !== undefined);
     if (this.#bounds.length === 0) return;
 
-    const [lower, upper] = [from, before].map((bound) => (bound === undefined ? undefined : stem + keyPath(...listOf(bound))));
-    const [type, other = type] = this.#bounds.map(([first]) => typeOf(first as KeyPart)) as [PartType, PartType?];
+    const [lower, upper] = bounds.map((bound) => bound && stem + pathOf(bound));
+    const [type, other = type] = this.#bounds.map(([first]) => first?.type) as [PartType, PartType?];
     if (type !== other) throw new InvalidUseError(`from is a ${type.name} and before a ${other.name}; they must have the same type`);
     const [first, end] = keysOfType(stem, type);
     narrow(this.request, { boundary: utf8Bytes(lower ?? first), isUp: true });
@@ -102,7 +151,9 @@ export class KeyRange {
    * the stem.
    */
   get exactKey(): string | undefined {
-    return this.#parts.length === 0 || this.#bounds.length > 0 || !this.#isOfIds ? undefined : this.#folder + keyPath(...this.#parts);
+    return this.#parts.length === 0 || this.#bounds.length > 0 || this.#index !== undefined
+      ? undefined
+      : this.#folder + pathOf(this.#parts);
   }
 
   /** Its bounds exclude each other. */
@@ -128,45 +179,72 @@ export class KeyRange {
     return key === this.exactKey || isWithin(this.request, utf8Bytes(key));
   }
 
-  /** The least of a record's entries in the range. A result has the record only there. */
+  /** Compares two keys in the order of the selection. */
+  compare(a: string, b: string): number {
+    return this.#direction * compareKeys(a, b);
+  }
+
+  /** The first of a record's entries in that order. A result has the record only there. */
   firstOf(entries: readonly string[]): string | undefined {
-    return entries.filter((entry) => this.has(entry)).sort(compareKeys)[0];
+    return entries.filter((entry) => this.has(entry)).sort((a, b) => this.compare(a, b))[0];
   }
 
   /** A key that was found proves the types of the parts, and of each bound's first part. */
   #isProvenBy(found: readonly unknown[]): boolean {
-    return this.isWhole || (found.length > 0 && this.#bounds.every((bound) => bound.length === 1));
+    return this.#parts.length + this.#bounds.length === 0 || (found.length > 0 && this.#bounds.every((bound) => bound.length === 1));
   }
 
   /**
    * Compares the types of the parts and bounds with those of the stored keys.
    * @throws InvalidUseError
    */
-  async requireTypes<T>({ client, provenTypes }: Stored<T>, found: readonly { key: Uint8Array }[], options: WaitOptions): Promise<void> {
-    if (this.#isProvenBy(found)) return;
+  async requireTypes<T>(stored: Stored<T>, found: readonly { key: Uint8Array }[], options: WaitOptions): Promise<void> {
+    const { client, provenTypes } = stored;
     const paths = (this.#bounds.length === 0 ? [[]] : this.#bounds).map((bound) => [...this.#parts, ...bound]);
+    if (found[0] !== undefined) await this.#rejectTextForDate(stored, paths, utf8Text(found[0].key), options);
+    if (this.#isProvenBy(found)) return;
     for (const path of paths)
-      for (const [at, type] of path.map(typeOf).entries()) {
+      for (const [at, { type }] of path.entries()) {
         const proof = `${this.#folder}${at} ${type.name}`;
         if (at <= this.#parts.length && provenTypes.has(proof)) continue;
-        const prefix = this.#folder + keyPath.prefix(...path.slice(0, at));
+        const prefix = this.#folder + prefixOf(path.slice(0, at));
         const firstOf = (from: string, end: string) => op.range(from, { end, limit: 1 });
         const probe = client.txn().do(firstOf(...keysOfType(prefix, type)), firstOf(`${prefix}#`, endOf(prefix)));
-        // A role may cover only the selected keys.
-        const probed = await probe
-          .commit(options)
-          .catch((error) => (isRpcError(error, "permission-denied") ? undefined : Promise.reject(error)));
+        const probed = await probe.commit(options).catch(unlessDenied);
         const [own, any] = probed?.results ?? [];
-        if (own?.kvs[0] !== undefined) provenTypes.add(proof);
-        else {
+        if (own?.kvs[0] !== undefined) {
+          await this.#rejectTextForDate(stored, paths, own.kvs[0].key, options);
+          provenTypes.add(proof);
+        } else {
           // Pending records have no entries yet.
           const keys = [any?.kvs[0]?.key ?? "", ...found.map(({ key }) => utf8Text(key))].filter((key) => key.startsWith(prefix));
-          const types = keys.flatMap((key) => typeAt(key, prefix.length) ?? []);
-          if (types[0] !== undefined && !types.includes(type))
-            throw new InvalidUseError(
-              `the selection has a ${type.name} as part ${at + 1} of the key, where the records have a ${types[0].name}`,
-            );
+          const typeOf = (key: string) => (type === DATE_TEXT && /^\d/.test(key.slice(prefix.length)) ? type : typeAt(key, prefix.length));
+          const types = keys.flatMap((key) => typeOf(key) ?? []);
+          if (types[0] !== undefined && !types.includes(type)) throw typeError(type.name, at, types[0].name);
         }
       }
   }
+
+  /** In the keys, a date's text looks like any string. Only the schema can tell them apart. */
+  async #rejectTextForDate<T>(stored: Stored<T>, paths: readonly Part[][], entry: string, options: WaitOptions): Promise<void> {
+    const index = this.#index;
+    if (index === undefined || !entry.includes(`Z${STRING_END}/`)) return;
+    for (const [at, { names }] of index.parts.entries()) {
+      const proof = `${this.#folder}${at} no date`;
+      if (!paths.some((path) => path[at]?.type.name === "string") || stored.provenTypes.has(proof)) continue;
+      const [value] = (await stored.values([index.split(entry)[1]], { ...options, revision: 0 }).catch(unlessDenied)) ?? [];
+      const [field] = [valueAt(value && stored.decodable(value), names)].flat();
+      if (typeName(field) === "Date") throw typeError("string", at, "date");
+      if (field !== undefined) stored.provenTypes.add(proof);
+    }
+  }
+}
+
+/** A role may cover only the selected keys. */
+function unlessDenied(error: unknown): undefined {
+  if (!isRpcError(error, "permission-denied")) throw error;
+}
+
+function typeError(given: string, at: number, stored: string): InvalidUseError {
+  return new InvalidUseError(`the selection has a ${given} as part ${at + 1} of the key, where the records have a ${stored}`);
 }

@@ -4,56 +4,63 @@
  *     records/<id>                       the record
  *     owned/<id>                         the keys below `index/` that belong to the record
  *     indexes/<index>                    the index is registered
+ *     index/<index>/definition           its definition (`base/stored-index.ts`)
  *     index/<index>/entries/<parts>!<id>
  *     index/<index>/pending/             the backfill has passed the ID in this key's value
- *     index/<index>/pending/<id>         a program without the index has written the record
- *     index/<index>/skipped/<id>         the record could not be decoded
- *     index/<index>/duplicates/<parts>   a unique index may have several such entries
- *     unique/<name>/completed            a version of this unique index has been complete
- *     unique/<name>/guard                writes of new unique keys conflict with each other
+ *     unique/<name>/completed            a unique index of this name has been complete
+ *
+ * `pending-marks.ts` has the further keys that a deploy beside 0.10.0 needs.
  *
  * A collection keeps five rules. The named files state how.
  * - A record reads back as it was validated (`validation.ts`).
  * - A selection means what it says, or is rejected (`key-range.ts`, `bulk.ts`).
- * - A read by index returns only records that match it (`selection.ts`, `verifier.ts`).
- * - A program that declares a unique index never stores a duplicate (`unique-keys.ts`).
+ * - A read by index returns or reports exactly the records that match it (`selection.ts`).
+ * - No write stores a duplicate in a registered unique index (`unique-keys.ts`).
  * - It works from any replica and for any tenant (`stm.ts`, `selection.ts`, `record-writes.ts`).
  *
  * Invariants of the keys:
- * 1. For each registered index, a record that the backfill has passed owns exactly one of: its right
- *    entries, a `pending` key, a `skipped` key, or nothing if the index leaves it out.
- * 2. A write replaces the record and all that it owns in one transaction, on one lease. It needs
- *    neither the old record nor the functions of other programs' indexes, so no entry is ever stale.
- * 3. That transaction fails if an index was registered since it read `indexes/`.
+ * 1. In each registered index, a record that the backfill has passed owns exactly the entries of its
+ *    stored value, or a pending mark. A write that cannot ensure that is rejected.
+ * 2. A write replaces the record and all that it owns in one transaction, on one lease.
+ * 3. That transaction fails if an index was registered or dropped since it read `indexes/`.
  * 4. A record owns few enough keys for one transaction to delete them.
- * 5. An index with `keys` has another `<index>` than one with `key`. A program that does not declare
- *    it, such as 0.9.0, therefore replaces all of a record's entries with a `pending` key.
  */
+import { type Format, type Part, StoredIndex } from "../../../base/stored-index.ts";
 import { type Codec, codecIn, json } from "../../codec.ts";
 import { InvalidUseError } from "../../errors.ts";
 import { type KeyPart, keyPath } from "../../key-path.ts";
 import { checkValue, FLAG, OptionNames, shown, type Values } from "../../option-names.ts";
 import { isStandardSchema } from "../../schema.ts";
+import { formatOf } from "../../stored-format.ts";
 import { decodeRecord } from "../records.ts";
-import type { CollectionOptions, IndexDefinition, IndexDefinitions, KeyParts, MultiKeyIndexDefinition } from "./types.ts";
+import type { CollectionOptions, KeyParts } from "./types.ts";
+
+export type Index = StoredIndex;
+type Declaration = Partial<Record<"key" | "keys" | "unique" | "where", unknown>>;
 
 const NAME: Values = {
   expected: 'a text of letters, digits, "_" and "-"',
   includes: (name) => typeof name === "string" && /^[\w-]+$/.test(name),
 };
 const FUNCTION: Values = { expected: "a function", includes: (value) => typeof value === "function" };
-const VERSION: Values = { expected: "a positive integer", includes: (value) => Number.isSafeInteger(value) && (value as number) > 0 };
+const isPath = (path: unknown): boolean => typeof path === "string" && !path.split(".").includes("");
+const isPart = (part: unknown): boolean => isPath(part) || (isPath(Object(part).time) && Object.keys(part as object).length === 1);
+const isConstant = (one: unknown): boolean => one === null || ["string", "boolean"].includes(typeof one) || Number.isFinite(one);
+const oneOrMore = (given: unknown, isValid: (one: unknown) => boolean): boolean =>
+  [given].flat().length > 0 && [given].flat().every(isValid);
+const PARTS: Values = {
+  expected: 'a path such as "address.city" or { time: "start" }, or a list of paths',
+  includes: (parts) => oneOrMore(parts, isPart),
+};
+const WHERE: Values = {
+  expected: 'an object with a constant or a list of constants for each path, such as { status: ["held", "paid"] }',
+  includes: (where) =>
+    where?.constructor?.name === "Object" && Object.entries(where).every(([path, some]) => isPath(path) && oneOrMore(some, isConstant)),
+};
 const OPTIONS = new OptionNames<CollectionOptions<unknown, unknown, unknown>>({ schema: true, codec: true, id: true, indexes: true });
-const INDEX_OPTIONS = new OptionNames<IndexDefinition<unknown>>({ key: true, keys: true, unique: FLAG, version: VERSION });
-/** No key part contains it, and it sorts before every part. */
-const END_OF_PARTS = "!";
-/** A write can replace so many entries within the default limit of 128 operations. */
-export const ENTRIES_MAX = 60;
-
-export function tooManyEntries(owner: string, count: number): InvalidUseError {
-  const limit = `one transaction can replace at most ${ENTRIES_MAX}`;
-  return new InvalidUseError(`a record has ${count} keys in ${owner}, but ${limit}; store a long list as records of its own`);
-}
+const INDEX_OPTIONS = new OptionNames<Declaration>({ key: true, keys: true, unique: FLAG, where: WHERE }, (name) =>
+  name === "version" ? "remove it, because a changed definition is another index" : undefined,
+);
 
 export function listOf(parts: KeyParts): readonly KeyPart[] {
   return Array.isArray(parts) ? parts : [parts as KeyPart];
@@ -74,95 +81,42 @@ export function partsIn(path: string): KeyParts {
   }
 }
 
-export class Index<T> {
-  readonly name: string;
-  readonly isUnique: boolean;
-  readonly isMultiKey: boolean;
-  /** Its name in keys. Another version is another index. */
-  readonly id: string;
-  readonly registration: string;
-  readonly folder: string;
-  readonly entries: string;
-  readonly pending: string;
-  readonly skipped: string;
-  readonly duplicates: string;
-  /** These two belong to all unique versions of the index, and outlast them. */
-  readonly completed: string;
-  readonly guard: string;
-  readonly #definition: IndexDefinition<T> | MultiKeyIndexDefinition<T>;
-
-  constructor(layout: Layout<T>, name: string, definition: IndexDefinition<T> | MultiKeyIndexDefinition<T>) {
-    checkValue("an index's name", name, NAME);
-    INDEX_OPTIONS.check(`the index ${name}`, definition);
-    checkValue(`the key of the index ${name}`, definition?.key ?? definition?.keys, FUNCTION);
-    this.isMultiKey = definition.keys !== undefined;
-    if (this.isMultiKey && definition.key !== undefined) throw new InvalidUseError(`the index ${name} needs either key or keys, not both`);
-    this.#definition = definition;
-    this.name = name;
-    this.isUnique = definition.unique === true;
-    this.id = `${name}.${definition.version ?? 1}${this.isUnique ? ".unique" : ""}${this.isMultiKey ? ".multi" : ""}`;
-    this.registration = layout.registrations + this.id;
-    this.folder = `${layout.indexFolders}${this.id}/`;
-    this.entries = `${this.folder}entries/`;
-    this.pending = layout.pendingOf(this.id);
-    this.skipped = `${this.folder}skipped/`;
-    this.duplicates = `${this.folder}duplicates/`;
-    this.completed = layout.uniqueKeyOf(name, "completed");
-    this.guard = layout.uniqueKeyOf(name, "guard");
-  }
-
-  /** The prefix of the entries with exactly these parts. */
-  entriesWith(parts: KeyParts): string {
-    try {
-      if (listOf(parts).length === 0) throw new Error("it needs at least one part");
-      return this.entries + keyPath.prefix(...listOf(parts)) + END_OF_PARTS;
-    } catch (error) {
-      throw new InvalidUseError(`a key of the index ${this.name} is invalid: ${(error as Error).message}`);
-    }
-  }
-
-  /** Empty if the index leaves the record out. */
-  keysOf(record: T): readonly KeyParts[] {
-    const definition = this.#definition;
-    if (definition.keys === undefined) {
-      const key = definition.key(record) ?? undefined;
-      return key === undefined ? [] : [key];
-    }
-    const keys = definition.keys(record) ?? [];
-    if (!Array.isArray(keys)) throw new InvalidUseError(`keys of the index ${this.name} must return an array`);
-    return keys;
-  }
-
-  entriesOf(record: T, id: string): string[] {
-    const entries = this.keysOf(record).map((key) => this.entriesWith(key) + id);
-    if (entries.length < 2) return entries;
-    const distinct = [...new Set(entries)];
-    if (distinct.length > ENTRIES_MAX) throw tooManyEntries(`the index ${this.name}`, distinct.length);
-    return distinct;
-  }
-
-  /** Splits an entry into the prefix that {@link entriesWith} returns, and the record's ID. */
-  split(entry: string): [same: string, id: string] {
-    const end = entry.indexOf(END_OF_PARTS, this.entries.length) + 1;
-    return [entry.slice(0, end), entry.slice(end)];
-  }
+function declared(root: string, name: string, format: Format, declaration: Declaration | undefined): Index {
+  checkValue("an index's name", name, NAME);
+  const { key, keys, unique, where = {} } = declaration ?? {};
+  if (typeof (key ?? keys) === "function")
+    throw new InvalidUseError(
+      `the index ${name} has a function, but needs the paths of stored fields, such as key: "email", key: ["room", "start"] or ` +
+        'keys: "tags"; store a computed key or a default as a field, and write a condition as where: { status: ["held", "paid"] }',
+    );
+  INDEX_OPTIONS.check(`the index ${name}`, declaration);
+  checkValue(`the key of the index ${name}`, key ?? keys, PARTS);
+  if (key !== undefined && keys !== undefined) throw new InvalidUseError(`the index ${name} needs either key or keys, not both`);
+  return new StoredIndex(root, name, {
+    format,
+    parts: [key ?? keys].flat() as Part[],
+    multi: keys !== undefined,
+    unique: unique === true,
+    where: Object.fromEntries(Object.entries(where as object).map(([path, constants]) => [path, [constants].flat()])),
+  });
 }
 
 /** An ID is passed around as its `keyPath`. */
 export class Layout<T> {
   readonly name: string;
   readonly codec: Codec<T>;
+  readonly format: Format;
+  readonly idOf: (record: T) => KeyParts;
+  readonly root: string;
   readonly records: string;
   readonly owned: string;
   readonly registrations: string;
   readonly indexFolders: string;
-  readonly indexes: readonly Index<T>[];
-  /** The functions that give the keys of the ID and of each index, by their names in errors. */
-  readonly keyFunctions: ReadonlyMap<string, (record: T) => readonly KeyParts[]>;
-  readonly #idOf: (record: T) => KeyParts;
+  /** Those that this program declares. */
+  readonly indexes: readonly Index[];
 
   /** @throws InvalidUseError */
-  constructor(name: string, options: CollectionOptions<T, KeyParts, IndexDefinitions<T>>) {
+  constructor(name: string, options: CollectionOptions<T, KeyParts, object>) {
     checkValue("a collection's name", name, NAME);
     OPTIONS.check("Collection", options);
     checkValue("id", options?.id, FUNCTION);
@@ -172,32 +126,14 @@ export class Layout<T> {
       throw new InvalidUseError("a collection needs either schema, a Standard Schema such as zod's, or codec, such as json()");
     this.name = name;
     this.codec = codec ?? json(schema as NonNullable<typeof schema>);
-    this.#idOf = options.id;
+    this.format = formatOf(this.codec);
+    this.idOf = options.id;
+    this.root = `${name}/`;
     this.records = `${name}/records/`;
     this.owned = `${name}/owned/`;
     this.registrations = `${name}/indexes/`;
     this.indexFolders = `${name}/index/`;
-    this.indexes = Object.entries(indexes).map(([indexName, definition]) => new Index(this, indexName, definition));
-    const keys = this.indexes.map((index) => [`the key of the index ${index.name}`, (record: T) => index.keysOf(record)] as const);
-    this.keyFunctions = new Map([["the ID", (record: T): readonly KeyParts[] => [options.id(record)]], ...keys]);
-  }
-
-  idOf(record: T): string {
-    return keyPath(...listOf(this.#idOf(record)));
-  }
-
-  pendingOf(indexId: string): string {
-    return `${this.indexFolders}${indexId}/pending/`;
-  }
-
-  uniqueKeyOf(indexName: string, key: "completed" | "guard"): string {
-    return `${this.name}/unique/${indexName}/${key}`;
-  }
-
-  /** The `completed` key of a registered index. Undefined unless it is unique. */
-  completedOf(registration: string): string | undefined {
-    const [indexName = "", , unique] = registration.slice(this.registrations.length).split(".");
-    return unique === "unique" ? this.uniqueKeyOf(indexName, "completed") : undefined;
+    this.indexes = Object.entries(indexes).map(([indexName, one]) => declared(this.root, indexName, this.format, one));
   }
 
   /** Decodes the value of an `owned` key. */
@@ -207,7 +143,7 @@ export class Layout<T> {
   }
 
   /** @throws InvalidUseError */
-  index(name: string, mustBeUnique = false): Index<T> {
+  index(name: string, mustBeUnique = false): Index {
     const index = this.indexes.find((one) => one.name === name);
     if (index === undefined) throw new InvalidUseError(`the collection ${this.name} declares no index ${shown(name)}`);
     if (mustBeUnique && !index.isUnique) throw new InvalidUseError(`the index ${name} is not unique; read it with page`);

@@ -1,17 +1,23 @@
 /** The part of a write that needs no transaction. */
+import { valueAt } from "../../../base/stored-index.ts";
 import { InvalidUseError } from "../../errors.ts";
-import { type Written, written } from "../../validation.ts";
-import { rejectChangedKeys } from "./changed-keys.ts";
-import { ENTRIES_MAX, tooManyEntries } from "./layout.ts";
+import { typeName } from "../../fingerprint.ts";
+import { keyPath } from "../../key-path.ts";
+import { type Written, withoutSchema, written } from "../../validation.ts";
+import { type Index, type Layout, listOf } from "./layout.ts";
 import type { Stored } from "./stored.ts";
+import type { KeyParts } from "./types.ts";
 
-export interface Prepared<T> {
+/** Their texts do not sort by time: "…:00.5Z" is less than "…:00Z". */
+const UNSORTED = new Set(["Temporal.Instant", "Temporal.ZonedDateTime", "Temporal.Duration"]);
+/** The length of a date's JSON text in the years 0 to 9999. */
+const DATE_LENGTH = 24;
+
+export interface Prepared<T> extends Written<T> {
   readonly id: string;
-  readonly stored: Uint8Array;
-  /** As a read would return it. */
-  readonly record: T;
-  /** For each declared index. */
-  readonly entries: readonly (readonly string[])[];
+  readonly parts: KeyParts;
+  /** The stored value without a schema. */
+  readonly parsed: unknown;
 }
 
 /**
@@ -25,11 +31,51 @@ export function prepare<T>(
   updatedId?: string,
 ): Prepared<T> {
   const { layout } = collection;
-  rejectChangedKeys(layout, value, record);
-  const id = layout.idOf(record);
+  const [parts, parsed] = [layout.idOf(record), collection.parse(stored)];
+  rejectUnsortedId(layout, value, parts);
+  const id = keyPath(...listOf(parts));
   if (id !== (updatedId ?? id)) throw new InvalidUseError("an update must not change a record's ID; delete it and put another");
-  const entries = layout.indexes.map((index) => index.entriesOf(record, id));
-  const count = entries.reduce((sum, { length }) => sum + length, 0);
-  if (count > ENTRIES_MAX) throw tooManyEntries(`the indexes of ${layout.name}`, count);
-  return { id, stored, record, entries };
+  for (const index of layout.indexes) {
+    const problem = misfitOf(index, withoutSchema(layout.codec) === layout.codec ? value : record, parsed);
+    if (problem !== undefined) throw cannotHold(layout, index, problem);
+  }
+  return { id, parts, stored, record, parsed };
+}
+
+export function cannotHold<T>({ name }: Layout<T>, index: Index, problem: string): InvalidUseError {
+  return new InvalidUseError(`the index ${index.name} of the collection ${name} cannot hold the record: ${problem}`);
+}
+
+/** Why the keys of the stored value are not those that a program which sees `record` expects. */
+export function misfitOf(index: Index, record: unknown, parsed: unknown): string | undefined {
+  for (const { names, isTime } of [...index.parts, ...index.conditions]) {
+    const [seen, stored] = [valueAt(record, names), valueAt(parsed, names)];
+    if (seen === stored || seen === undefined) continue;
+    const [path, items, texts] = [names.join("."), [seen].flat(), [stored].flat()];
+    if (stored === undefined && items.length > 0)
+      return `the field ${path} is not stored; store a schema's default with updateAll({}, (record) => record), and a getter as a field`;
+    if (!isTime && items.some((item, at) => typeof texts[at] !== "object" && isUnsorted(item, texts[at])))
+      return `the stored text of the field ${path} does not sort by time; write its path as { time: "${path}" }`;
+  }
+  return undefined;
+}
+
+function isUnsorted(part: unknown, stored: unknown): boolean {
+  if (typeof part !== "object") return false;
+  if (typeName(part) !== "Date") return UNSORTED.has(typeName(part));
+  return typeof stored !== "string" || stored.length !== DATE_LENGTH || !stored.endsWith("Z");
+}
+
+/** The ID is computed from the record as it reads back, where JSON has turned an instant into text. */
+function rejectUnsortedId<T>({ idOf }: Layout<T>, given: T, read: KeyParts): void {
+  let meant: readonly unknown[];
+  try {
+    meant = listOf(idOf(given));
+  } catch {
+    return; // The function is written for the schema's output, not for its input.
+  }
+  const part = meant.find((one, at) => typeof one === "object" && UNSORTED.has(typeName(one)) && typeof listOf(read)[at] === "string");
+  if (part === undefined) return;
+  const advice = "use a schema that reads it as an Instant or a Date, but stored records need String(value)";
+  throw new InvalidUseError(`the ID has a ${typeName(part)}, whose text does not sort by time; ${advice}`);
 }

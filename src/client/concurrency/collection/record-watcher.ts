@@ -115,7 +115,7 @@ export class RecordWatcher<T> implements AsyncIterableIterator<RecordBatch<T>, u
     const { index, range } = this.#selection;
     try {
       const record = this.#stored.decode(id, value);
-      return (index?.entriesOf(record, id) ?? [layout.records + id]).some((key) => range.has(key)) ? record : undefined;
+      return (index ? this.#stored.entriesOf(index, id, value) : [layout.records + id]).some((key) => range.has(key)) ? record : undefined;
     } catch {
       warnOnce(
         "HOLDFAST_UNDECODABLE",

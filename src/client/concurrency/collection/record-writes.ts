@@ -6,54 +6,103 @@
  */
 import { rpcError } from "../../../api/index.ts";
 import { EMPTY_BYTES } from "../../../base/bytes/bytes.ts";
+import { ENTRIES_MAX, type IndexKeys, StoredIndex, tooManyKeys } from "../../../base/stored-index.ts";
+import { InvalidUseError } from "../../errors.ts";
 import { leaseId } from "../../ids.ts";
 import { LEASE_SCOPE } from "../../time-to-live.ts";
+import { op } from "../../txn.ts";
 import { rewrite } from "../../validation.ts";
 import { encodeRecord } from "../records.ts";
 import type { WriteOptions } from "../stm.ts";
 import type { StoredEntry } from "../stm-attempt.ts";
 import { type AnyTransaction, StmScope } from "../stm-scope.ts";
-import { ENTRIES_MAX, type Index, tooManyEntries } from "./layout.ts";
-import { type Prepared, prepare } from "./prepared.ts";
-import type { Services } from "./services.ts";
-import { isPlaced, type Stored } from "./stored.ts";
+import type { Services } from "./backfill.ts";
+import { exactPathOf, tooFineError } from "./key-range.ts";
+import { endOf, type Index } from "./layout.ts";
+import { lockedMarks, READ_PENDING_MAX } from "./pending-marks.ts";
+import { cannotHold, type Prepared, prepare } from "./prepared.ts";
+import { hasInstant, type Stored } from "./stored.ts";
 import { UniqueKeys } from "./unique-keys.ts";
-import { Unlisted } from "./unlisted.ts";
 
 interface Current extends StoredEntry {
   readonly owned: readonly string[];
 }
 
+interface Indexes {
+  readonly registered: readonly IndexKeys[];
+  /** Those with a definition, and the declared ones that are not registered yet. */
+  readonly defined: readonly Index[];
+}
+
 export class RecordWrites<T> {
+  readonly services: Services<T>;
   readonly scope: StmScope;
-  readonly unlisted: Unlisted<T>;
   readonly unique: UniqueKeys<T>;
-  readonly #services: Services<T>;
   readonly #stored: Stored<T>;
-  #registered: Promise<string[]> | undefined;
+  readonly #timeoutMs: number | undefined;
+  /** The keys of all programs' registrations. A change is a conflict. */
+  #registrations: readonly string[] | undefined;
+  #indexes: Indexes | undefined;
 
   /**
    * Calls must not overlap, or two could take the same unique key. `timeoutMs` limits a wait for a
    * backfill.
    */
   constructor(services: Services<T>, transaction: AnyTransaction, timeoutMs?: number) {
+    this.services = services;
     this.scope = new StmScope(transaction, services.stored.client);
-    this.unlisted = new Unlisted(services, this.scope, timeoutMs);
-    this.unique = new UniqueKeys(services, this.scope, this.unlisted);
-    this.#services = services;
+    this.unique = new UniqueKeys(this);
     this.#stored = services.stored;
+    this.#timeoutMs = timeoutMs;
   }
 
-  /** Reads records and their `owned` keys together, so that their writes need no request for them. */
-  preload(ids: readonly string[]): Promise<void> {
+  /** Reads what the writes of these records need. For one record, that takes one request. */
+  async preload(ids: readonly string[], willPut = true): Promise<void> {
+    const { scope } = this;
+    const { client, layout } = this.#stored;
+    const keys = [...ids.map((id) => layout.records + id), ...ids.map((id) => layout.owned + id)].filter((key) => !scope.knows(key));
+    const [first, folders] = [keys.length > 2 ? [] : keys, willPut && this.#registrations === undefined ? [layout.registrations] : []];
+    if (first.length + folders.length > 0) {
+      const read = await scope.attempt.pinned(({ revision, signal }) => {
+        const ranges = [...first, ...folders].map((key, at) => op.range(key, { prefix: at >= first.length, revision }));
+        return client
+          .txn()
+          .do(...ranges)
+          .commit({ signal });
+      });
+      for (const [at, key] of first.entries()) scope.adopt(key, read.results[at]?.kvs[0]);
+      const registrations = read.results[first.length]?.kvs;
+      if (registrations !== undefined) {
+        for (const kv of registrations) scope.adopt(kv.key, kv);
+        scope.requireNoPuts(layout.registrations, endOf(layout.registrations), read.revision);
+        this.#registrations = registrations.map(({ key }) => key);
+      }
+    }
+    if (first !== keys) await scope.preload(keys);
+  }
+
+  /** With `assumesNew`, it reads no record and no entry, and the commit fails if one exists. */
+  async preloadPuts(batch: readonly Prepared<T>[], assumesNew: boolean): Promise<void> {
     const { records, owned } = this.#stored.layout;
-    return this.scope.preload([...ids.map((id) => records + id), ...ids.map((id) => owned + id)]);
+    if (assumesNew) for (const { id } of batch) for (const folder of [records, owned]) this.scope.adopt(folder + id, undefined);
+    await this.preload(batch.map(({ id }) => id));
+    for (const index of (await this.#readIndexes()).defined) {
+      const sames = index.isUnique ? batch.flatMap(({ parsed }) => this.#stored.entriesIn(index, "", parsed)) : [];
+      if (sames.length > 0) await this.unique.preload(index, sames, assumesNew);
+    }
   }
 
-  /** The registrations of all programs' indexes. A change is a conflict. */
-  registered(): Promise<string[]> {
-    this.#registered ??= this.scope.keys(this.#stored.layout.registrations);
-    return this.#registered;
+  async #readIndexes(): Promise<Indexes> {
+    if (this.#indexes !== undefined) return this.#indexes;
+    const { stored, backfill } = this.services;
+    const registered: IndexKeys[] = [];
+    for (const key of this.#registrations ?? []) registered.push(await this.scope.attempt.peek((at) => stored.registeredAs(key, at)));
+    // Another program may have dropped them, or the first write may have failed to register them.
+    const missing = stored.layout.indexes.filter((index) => !registered.includes(index));
+    for (const index of missing) backfill.start(index);
+    backfill.resume();
+    this.#indexes = { registered, defined: [...registered.filter((index) => index instanceof StoredIndex), ...missing] };
+    return this.#indexes;
   }
 
   /** Undefined if the record does not exist. */
@@ -61,10 +110,37 @@ export class RecordWrites<T> {
     return (await this.scope.read(this.#stored.layout.records + id)).stored;
   }
 
-  async #current(id: string): Promise<Current> {
+  async current(id: string): Promise<Current> {
     const { layout } = this.#stored;
-    const [record, owned] = await Promise.all([this.scope.read(layout.records + id), this.scope.read(layout.owned + id)]);
-    return { stored: record.stored, lifetime: record.lifetime, owned: layout.ownedKeys(owned.stored) };
+    const { stored, lifetime } = await this.scope.read(layout.records + id);
+    return { stored, lifetime, owned: layout.ownedKeys((await this.scope.read(layout.owned + id)).stored) };
+  }
+
+  /**
+   * The IDs of all records that may have a wanted entry which is not stored yet. The caller must read
+   * each. A further one is a conflict.
+   * @throws IndexNotReadyError
+   */
+  async unlisted(index: Index, isWanted: (entry: string) => boolean): Promise<string[]> {
+    const registration = await this.scope.read(index.registration);
+    const ids = await lockedMarks(this.#stored, this.scope, index);
+    if (registration.stored === undefined || ids === undefined)
+      return (await this.ofIncomplete(index, isWanted, READ_PENDING_MAX)).map((entry) => index.split(entry)[1]);
+    if (ids.length > 0) this.services.backfill.start(index);
+    return ids;
+  }
+
+  /**
+   * Waits for the backfill and runs the transaction again. If the backfill cannot write, it scans
+   * the records, and returns the wanted entries.
+   */
+  async ofIncomplete(index: Index, isWanted: (entry: string) => boolean, pendingMax: number): Promise<string[]> {
+    const { stored, backfill } = this.services;
+    const { attempt } = this.scope;
+    // This also makes a put of any record a conflict.
+    if ((await this.scope.firstKeys(stored.layout.records, 1)).length === 0) return [];
+    if (await backfill.wait(index, pendingMax, { signal: attempt.signal, timeoutMs: this.#timeoutMs })) throw attempt.restart();
+    return (await attempt.peek((options) => stored.scan(index, isWanted, options)))[0];
   }
 
   /** Stores the result of `change`. `record` is the decoded `stored`. Returns undefined if `change` does. */
@@ -76,93 +152,75 @@ export class RecordWrites<T> {
     options: WriteOptions,
   ): Promise<T | undefined> {
     const next = rewrite(this.#stored.layout.codec, stored, record, change);
-    return next && this.put(prepare(this.#stored, next.record, next, id), options);
+    if (next !== undefined) await this.put(prepare(this.#stored, next.record, next, id), options);
+    return next?.record;
   }
 
   /** Stores the same bytes with another lease. False if the record does not exist. */
   async touch(id: string, options: WriteOptions): Promise<boolean> {
+    await this.preload([id]);
     const stored = await this.value(id);
-    if (stored === undefined) return false;
-    const record = this.#stored.decode(id, stored);
-    await this.put(prepare(this.#stored, record, { stored, record }, id), options);
-    return true;
+    const parsed = stored && (this.#stored.parse(stored) ?? this.#stored.decode(id, stored));
+    return stored !== undefined && this.put({ id, parts: id, stored, parsed }, options);
   }
 
-  /** Returns the record as a read would. */
-  async put({ id, stored, record, entries }: Prepared<T>, options: WriteOptions | undefined): Promise<T> {
+  /** Returns whether the record existed. */
+  async put({ id, parts, stored, parsed }: Omit<Prepared<T>, "record">, options: WriteOptions | undefined): Promise<boolean> {
     const { layout } = this.#stored;
-    const [current, registered] = await Promise.all([this.#current(id), this.registered()]);
+    if (this.#registrations === undefined || !this.scope.knows(layout.owned + id)) await this.preload([id]);
+    const [current, { registered, defined }] = [await this.current(id), await this.#readIndexes()];
     if (options?.keepLease === true && current.stored === undefined) throw rpcError("key-not-found");
-    const kept = current.stored === undefined ? [] : current.owned;
-    const { backfill } = this.#services;
-    backfill.resume();
-    // Another program may have dropped it, or the first write may have failed to register it.
-    for (const index of layout.indexes) if (!registered.includes(index.registration)) backfill.start(index);
+    // A record that 0.10.0 has stored with a finer instant stays writable.
+    if (hasInstant(parts) && !(current.stored ? this.#stored.hasId(current.stored, parts) : exactPathOf(parts) === id))
+      throw tooFineError();
 
-    const [all, held]: [string[], { index: Index<T>; entry: string }[]] = [[], []];
-    const claimed: typeof held = [];
-    for (const [at, index] of layout.indexes.entries()) {
-      const own = entries[at] ?? [];
-      all.push(...own);
+    const entries = defined.map((index) => this.#entriesFor(index, id, parsed));
+    const keys = entries.flat();
+    if (keys.length > ENTRIES_MAX) throw new InvalidUseError(tooManyKeys(keys.length));
+    const claims: Promise<void>[] = [];
+    for (const [at, index] of defined.entries()) {
       if (!index.isUnique) continue;
-      const before = current.stored === undefined ? [] : this.#stored.placeOf(index, id, current.stored);
-      for (const entry of own) (isPlaced(before) && before.includes(entry) ? held : claimed).push({ index, entry });
+      const held = current.stored === undefined ? [] : this.#stored.entriesOf(index, id, current.stored);
+      for (const entry of entries[at] ?? []) if (!held.includes(entry)) claims.push(this.unique.claim(index, entry, registered));
     }
-    if (claimed.length > 0) await Promise.all(claimed.map(({ index, entry }) => this.unique.claim(index, entry, registered)));
+    if (claims.length > 0) await Promise.all(claims);
+    const marks = registered.filter((index) => !(index instanceof StoredIndex)).map(({ pending }) => pending + id);
 
-    const unknown = registered.filter((key) => !layout.indexes.some(({ registration }) => registration === key));
-    const pending = unknown.map((key) => layout.pendingOf(key.slice(layout.registrations.length)) + id);
     const { lease, ttlSeconds, keepLease } = options ?? {};
     const given = ttlSeconds === undefined ? { lease } : { ttlSeconds, [LEASE_SCOPE]: this.#stored.fullName };
     const lifetime: WriteOptions = keepLease === true ? current.lifetime : given;
     const hasSameLease =
       (lifetime.ttlSeconds ?? current.lifetime.ttlSeconds) === undefined && leaseId(lifetime.lease) === leaseId(current.lifetime.lease);
     this.scope.put(layout.records + id, stored, lifetime);
-    // A claim rewrites the pending marks, so that it conflicts with one in another version of the
-    // index.
-    const unchanged = hasSameLease ? kept.filter((key) => claimed.length === 0 || !pending.includes(key)) : [];
-    this.#own(id, { owned: current.owned, lifetime }, [...all, ...pending], unchanged);
-    // The record had this key before, but no entry, so this write does the work of the backfill.
-    for (const one of held) if (!kept.includes(one.entry)) await this.#markIfDuplicate(one.index, one.entry);
-    return record;
+    // A claim rewrites its marks, so that it conflicts with a claim by 0.10.0.
+    const kept = hasSameLease && current.stored ? current.owned.filter((key) => claims.length === 0 || !marks.includes(key)) : [];
+    this.#own(id, { owned: current.owned, lifetime }, [...keys, ...marks], kept);
+    return current.stored !== undefined;
+  }
+
+  #entriesFor(index: Index, id: string, parsed: unknown): string[] {
+    try {
+      return index.keysOf(parsed).map((key) => index.entries + key + id);
+    } catch (error) {
+      throw cannotHold(this.#stored.layout, index, (error as Error).message);
+    }
   }
 
   async delete(id: string): Promise<boolean> {
-    const current = await this.#current(id);
+    const current = await this.current(id);
     if (current.stored !== undefined) this.scope.delete(this.#stored.layout.records + id);
     this.#own(id, current, [], []);
     return current.stored !== undefined;
   }
 
-  /** Gives stored records their places in one index. Returns true if one is a duplicate there. */
-  async reindex(index: Index<T>, ids: readonly string[]): Promise<boolean> {
-    await this.preload(ids);
-    const entries: string[] = [];
-    for (const id of ids) entries.push(...this.#place(index, id, await this.#current(id)));
-    if (!index.isUnique) return false;
-    await this.unique.preload(index, entries, 0);
-    let hasDuplicates = false;
-    for (const entry of entries) hasDuplicates = (await this.#markIfDuplicate(index, entry)) || hasDuplicates;
-    return hasDuplicates;
-  }
-
-  /** Returns the record's entries. */
-  #place(index: Index<T>, id: string, current: Current): readonly string[] {
-    const place = current.stored === undefined ? [] : this.#stored.placeOf(index, id, current.stored);
-    // A program with a wider schema may have placed it.
-    const entries = isPlaced(place) ? place : current.owned.filter((key) => key.startsWith(index.entries));
+  /** Gives a stored record its entries in one index. */
+  async reindex(index: Index, id: string): Promise<void> {
+    const current = await this.current(id);
     const others = current.stored === undefined ? [] : current.owned.filter((key) => !key.startsWith(index.folder));
-    const keys = [...others, ...(isPlaced(place) || entries.length > 0 ? entries : [index.skipped + id])];
-    if (keys.length > 2 * ENTRIES_MAX) throw tooManyEntries(`the indexes of ${this.#stored.layout.name}`, keys.length);
+    const place = current.stored === undefined ? [] : this.#stored.placeOf(index, id, current.stored);
+    const keys = [...others, ...(place ?? current.owned.filter((key) => key.startsWith(index.entries)))];
+    if (keys.length > 2 * ENTRIES_MAX) throw new InvalidUseError(tooManyKeys(keys.length));
     this.#own(id, current, keys, others);
-    return entries;
-  }
-
-  async #markIfDuplicate(index: Index<T>, entry: string): Promise<boolean> {
-    if (!(await this.unique.isShared(index, entry))) return false;
-    const [same] = index.split(entry);
-    this.scope.put(index.duplicates + same.slice(index.entries.length), EMPTY_BYTES);
-    return true;
   }
 
   /** Replaces the keys that the record owns. Those in `kept` are already stored on the right lease. */

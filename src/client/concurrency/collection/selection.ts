@@ -2,30 +2,31 @@
  * Reads a range of a collection's IDs or of an index, at one revision.
  *
  * Invariants:
- * 1. A result has every decodable record of its range. The read of an index therefore also places
- *    the pending and newly skipped records, and waits if the backfill runs or there are too many.
- * 2. A read by index returns only records that match it. Each is compared with its entry.
+ * 1. A result has every record of its range, decoded or reported. The read of an index therefore also
+ *    places the pending records, and waits if the backfill runs or there are too many.
+ * 2. A read by index returns only records that match it. Each stored value is compared with its
+ *    entry, which a plain put may have left behind.
  * 3. A read needs no write. It registers no index of an empty collection, and scans the records if
  *    the backfill cannot write.
- * 4. A record with several keys in the range appears once, at the least of them. That depends only
- *    on the record, so it holds across pages.
+ * 4. A record with several keys in the range appears once, at the first of them in the order of the
+ *    selection. That depends only on the record, so it holds across pages.
  * 5. A count is the number of records that have an entry in the range, or will get one. It reads
  *    only those that have none yet.
  */
 import { type RangeRequest, rpcError, SortOrder } from "../../../api/index.ts";
-import { compareBytes, utf8Bytes, utf8Text } from "../../../base/bytes/bytes.ts";
+import { compareBytes, utf8Bytes } from "../../../base/bytes/bytes.ts";
 import { type CursorPage, readCursorPage } from "../../cursor-page.ts";
 import type { KeysResult } from "../../results.ts";
 import { op } from "../../txn.ts";
 import type { WaitOptions } from "../session.ts";
-import type { StmScope } from "../stm-scope.ts";
+import type { Services } from "./backfill.ts";
 import { isWithin, KeyRange } from "./key-range.ts";
 import { endOf, type Index } from "./layout.ts";
-import type { Services } from "./services.ts";
-import { despiteCompaction, isPlaced, PENDING_MAX, type ReadOptions, waitingIds } from "./stored.ts";
-import type { RecordPageOptions, RecordSelection, UndecodableRecord } from "./types.ts";
+import { markedEntries, markedIds, PENDING_MAX } from "./pending-marks.ts";
+import type { RecordWrites } from "./record-writes.ts";
+import { despiteCompaction, type ReadOptions } from "./stored.ts";
+import type { RecordPageOptions, UndecodableRecord } from "./types.ts";
 
-const SKIPPED_MAX = 10;
 const PASSES_MAX = 3;
 
 /**
@@ -40,18 +41,10 @@ export interface Found<T> {
   readonly undecodable?: UndecodableRecord;
 }
 
-/** The records that the index could not place. Any of them may belong to the selection. */
-interface Unplaced {
-  readonly count: number;
-  /** Empty unless the whole index is selected: they may belong to another tenant. */
-  readonly first: readonly UndecodableRecord[];
-}
-
 interface Batch<T> {
   readonly kvs: Found<T>[];
   readonly more: boolean;
   readonly revision: number;
-  readonly unplaced: Unplaced;
 }
 
 interface Entry {
@@ -59,21 +52,18 @@ interface Entry {
   readonly key: Uint8Array;
 }
 
-/** The first entries of a range, and the places of the records that have none. */
+/** The first entries of a range. */
 interface Candidates {
   readonly entries: readonly string[];
   /** Of all entries in the range. */
   readonly count: number;
   readonly more: boolean;
-  readonly places: readonly (string | UndecodableRecord)[];
-  readonly unplacedCount: number;
+  /** The entries in the range that are not stored yet. */
+  readonly added: readonly string[];
   readonly revision: number;
 }
 
-/**
- * A lookup has no bounds, and reports no unplaced records. The pages of a bulk call have no records,
- * because its transactions read them.
- */
+/** A lookup has no bounds. The pages of a bulk call have no records, because its transactions read them. */
 type Use = "read" | "lookup" | "bulk";
 
 interface Counted {
@@ -82,72 +72,48 @@ interface Counted {
   readonly found: readonly string[];
 }
 
-export type SelectedPage<T> = CursorPage<Found<T>> & Pick<Batch<T>, "unplaced">;
-
-const NONE_UNPLACED: Unplaced = { count: 0, first: [] };
-
 export class Selection<T> {
-  readonly index: Index<T> | undefined;
+  readonly index: Index | undefined;
   readonly range: KeyRange;
   readonly #services: Services<T>;
   readonly #use: Use;
 
-  private constructor(services: Services<T>, index: Index<T> | undefined, range: KeyRange, use: Use) {
+  private constructor(services: Services<T>, index: Index | undefined, range: KeyRange, use: Use) {
     this.index = index;
     this.#services = services;
     this.range = range;
     this.#use = use;
   }
 
-  static of<T>(services: Services<T>, selection: RecordSelection, use: Use = "read"): Selection<T> {
+  static of<T>(services: Services<T>, selection: RecordPageOptions, use: Use = "read"): Selection<T> {
     const { layout } = services.stored;
     const index = selection.index === undefined ? undefined : layout.index(selection.index);
-    return new Selection(services, index, new KeyRange(index?.entries ?? layout.records, selection, index === undefined), use);
+    return new Selection(services, index, new KeyRange(index?.entries ?? layout.records, index, selection), use);
   }
 
   /** `same` is the prefix of one key's entries. */
-  static ofKey<T>(services: Services<T>, index: Index<T>, same: string): Selection<T> {
-    return new Selection(services, index, new KeyRange(same, {}), "lookup");
+  static ofKey<T>(services: Services<T>, index: Index, same: string): Selection<T> {
+    return new Selection(services, index, new KeyRange(same, index, {}), "lookup");
   }
 
-  /**
-   * Whether a record that was found is still in the range. For an undecodable one, its entries
-   * decide. It is returned if it has none.
-   * @throws IndexMismatchError
-   */
-  async stillHas({ id, key }: Found<T>, value: Uint8Array, scope: StmScope): Promise<boolean | UndecodableRecord> {
-    const { index } = this;
-    if (index === undefined) return true;
-    const { stored, verifier } = this.#services;
-    const [place, entry] = [stored.placeOf(index, id, value), utf8Text(key)];
-    if (!isPlaced(place)) {
-      const owned = stored.layout.ownedKeys((await scope.read(stored.layout.owned + id)).stored);
-      return owned.some((one) => one.startsWith(index.entries)) ? owned.some((one) => this.range.has(one)) : place;
-    }
-    if (place.includes(entry)) return true;
-    await scope.attempt.peek((options) => verifier.staleAmong(index, [entry], options));
-    return place.some((one) => this.range.has(one));
+  /** Whether a record that was found is still in the range. If its value cannot be parsed, its entries decide. */
+  async stillHas(id: string, value: Uint8Array, writes: RecordWrites<T>): Promise<boolean> {
+    if (this.index === undefined) return true;
+    const entries = this.#services.stored.placeOf(this.index, id, value) ?? (await writes.current(id)).owned;
+    return entries.some((entry) => this.range.has(entry));
   }
 
   /** Reads an index at `revision` if that is still possible. */
-  async page(options: RecordPageOptions, revision = 0): Promise<SelectedPage<T>> {
+  async page(options: RecordPageOptions, revision = 0): Promise<CursorPage<Found<T>>> {
     const { index } = this;
     const call = { signal: options.signal, timeoutMs: options.timeoutMs };
-    let unplaced = NONE_UNPLACED;
-    const {
-      kvs,
-      next,
-      previous,
-      revision: readAt,
-    } = await readCursorPage({ ...this.range.request }, this.range.stem, options, async (request) => {
-      const batch = await (index === undefined
+    const page = await readCursorPage({ ...this.range.request }, this.range.stem, options, (request) =>
+      index === undefined
         ? this.#readIds(request, call)
-        : despiteCompaction((isFirst) => this.#readIndex(index, request, call, isFirst ? revision : 0)));
-      unplaced = batch.unplaced;
-      return batch;
-    });
-    if (this.#use !== "lookup") await this.range.requireTypes(this.#services.stored, kvs, call);
-    return { kvs, next, previous, revision: readAt, unplaced };
+        : despiteCompaction((isFirst) => this.#readIndex(index, request, call, isFirst ? revision : 0)),
+    );
+    if (this.#use !== "lookup") await this.range.requireTypes(this.#services.stored, page.kvs, call);
+    return page;
   }
 
   /**
@@ -155,7 +121,7 @@ export class Selection<T> {
    * behind the cursor of an index, so the pages share one revision. If that is compacted, another
    * pass follows.
    */
-  async *pages(options: RecordPageOptions): AsyncGenerator<SelectedPage<T>> {
+  async *pages(options: RecordPageOptions): AsyncGenerator<CursorPage<Found<T>>> {
     for (let pass = 0; pass < PASSES_MAX; pass++) {
       let page = await this.page(options);
       let isOneRevision = true;
@@ -172,8 +138,7 @@ export class Selection<T> {
   /** Yields each record that stays in the selection, once. @throws the error of an undecodable one */
   async *records(options: RecordPageOptions): AsyncGenerator<T, void, undefined> {
     const seen = new Set<string>();
-    for await (const { kvs, unplaced } of this.pages(options)) {
-      if (unplaced.first[0] !== undefined) throw unplaced.first[0].error;
+    for await (const { kvs } of this.pages(options)) {
       for (const { id, record, undecodable } of kvs) {
         if (undecodable !== undefined) throw undecodable.error;
         if (record === undefined || seen.has(id)) continue;
@@ -199,15 +164,14 @@ export class Selection<T> {
     return { count, found: keys.map(({ key }) => key) };
   }
 
-  async #countIndex(index: Index<T>, options: WaitOptions): Promise<Counted> {
-    const { entries, count, places, revision } = await this.#candidates(index, { ...this.range.request, limit: 1 }, options, 0);
-    const added = places.filter((place): place is string => typeof place === "string" && this.range.has(place));
+  async #countIndex(index: Index, options: WaitOptions): Promise<Counted> {
+    const { entries, count, added, revision } = await this.#candidates(index, { ...this.range.request, limit: 1 }, options, 0);
     const { client } = this.#services.stored;
     // A mark can outlast its record, which may then be created again with an entry.
     const listed = count === 0 ? [] : await client.getMany(added, { ...options, revision });
     const ids = new Set(added.filter((_, at) => listed[at] === undefined).map((entry) => index.split(entry)[1]));
     const [first, found] = [entries[0], [...entries, ...added]];
-    if (!index.isMultiKey || first === undefined) return { count: count + ids.size, found };
+    if (!index.definition.multi || first === undefined) return { count: count + ids.size, found };
 
     const rest = { ...options, end: this.range.end, revision };
     // The entries of one key belong to different records.
@@ -240,25 +204,23 @@ export class Selection<T> {
         return { key, id, undecodable: stored.undecodable(id, error) };
       }
     });
-    return { kvs: found, more, revision, unplaced: NONE_UNPLACED };
+    return { kvs: found, more, revision };
   }
 
-  async #readIndex(index: Index<T>, request: RangeRequest, options: WaitOptions, pinned: number): Promise<Batch<T>> {
+  async #readIndex(index: Index, request: RangeRequest, options: WaitOptions, pinned: number): Promise<Batch<T>> {
     const candidates = await this.#candidates(index, request, options, pinned);
-    const { places, revision } = candidates;
-    const added = places.filter((place): place is string => typeof place === "string" && isWithin(request, utf8Bytes(place)));
+    const { added, revision } = candidates;
     let entries = candidates.entries.map(entryOf);
     if (added.length > 0) {
       const direction = request.sortOrder === SortOrder.DESCEND ? -1 : 1;
       entries = [...new Set([...candidates.entries, ...added])].map(entryOf).sort((a, b) => direction * compareBytes(a.key, b.key));
     }
     const at = { signal: options.signal, timeoutMs: options.timeoutMs, revision };
-    const kvs = await this.#recordsAt(index, entries.slice(0, request.limit), added, at);
-    const first = this.range.isWhole ? places.filter((place) => typeof place !== "string").slice(0, SKIPPED_MAX) : [];
-    return { kvs, more: candidates.more || entries.length > kvs.length, revision, unplaced: { count: candidates.unplacedCount, first } };
+    const kvs = await this.#recordsAt(index, entries.slice(0, request.limit), at);
+    return { kvs, more: candidates.more || entries.length > kvs.length, revision };
   }
 
-  async #candidates(index: Index<T>, request: RangeRequest, options: WaitOptions, pinned: number): Promise<Candidates> {
+  async #candidates(index: Index, request: RangeRequest, options: WaitOptions, pinned: number): Promise<Candidates> {
     let candidates = await this.#fromEntries(index, request, options, pinned);
     while (candidates === undefined)
       candidates = (await this.#withoutEntries(index, request, options)) ?? (await this.#fromEntries(index, request, options, 0));
@@ -266,74 +228,56 @@ export class Selection<T> {
   }
 
   /** Undefined if the index is incomplete. */
-  async #fromEntries(index: Index<T>, request: RangeRequest, options: WaitOptions, pinned: number): Promise<Candidates | undefined> {
-    const { stored, backfill, verifier } = this.#services;
+  async #fromEntries(index: Index, request: RangeRequest, options: WaitOptions, pinned: number): Promise<Candidates | undefined> {
+    const { stored, backfill } = this.#services;
     const read = await stored.client
       .txn()
       .do(
         op.get(index.registration, { revision: pinned }),
         op.range(request.key, rangeOptionsOf(request, pinned)),
-        ...stored.waitingOps(index, PENDING_MAX, pinned),
-        ...(this.#use !== "lookup" ? [op.range(index.skipped, { prefix: true, limit: SKIPPED_MAX, revision: pinned })] : []),
+        op.range(index.pending, { prefix: true, limit: PENDING_MAX + 1, revision: pinned }),
       )
       .commit(options);
-    const [registration, entries, pending, untried, skipped] = read.results;
-    const ids = registration && waitingIds(index, [pending, untried]);
+    const [registration, entries, pending] = read.results;
+    const ids = registration && markedIds(index, pending?.kvs ?? [], PENDING_MAX);
     if (ids === undefined || entries === undefined) return undefined;
     if (entries.kvs.length > 0) backfill.resume();
     if (ids.length > 0) backfill.start(index);
-    if (!verifier.isSampled(index)) await verifier.sample(index, options);
-
     const revision = pinned || read.revision;
-    const reported = this.range.isWhole ? (skipped?.kvs ?? []).map(({ key }) => key.slice(index.skipped.length)) : [];
-    const placesOf = (some: readonly string[]) => stored.places(index, some, { ...options, revision });
-    const waiting = ids.length === 0 ? [] : await placesOf(ids);
-    const places = reported.length === 0 ? waiting : [...waiting, ...(await placesOf(reported.filter((id) => !ids.includes(id))))];
-    const unplacedCount = (skipped?.count ?? 0) - (untried?.kvs.length ?? 0) + waiting.filter((place) => typeof place !== "string").length;
-    return { entries: entries.kvs.map(({ key }) => key), count: entries.count, more: entries.more, places, unplacedCount, revision };
+    const marked = ids.length === 0 ? [] : await markedEntries(stored, index, ids, { ...options, revision });
+    const added = marked.filter((entry) => isWithin(request, utf8Bytes(entry)));
+    return { entries: entries.kvs.map(({ key }) => key), count: entries.count, more: entries.more, added, revision };
   }
 
   /** For an incomplete index. Undefined once the backfill has caught up. */
-  async #withoutEntries(index: Index<T>, request: RangeRequest, options: WaitOptions): Promise<Candidates | undefined> {
+  async #withoutEntries(index: Index, request: RangeRequest, options: WaitOptions): Promise<Candidates | undefined> {
     const { stored, backfill } = this.#services;
     let { keys, revision } = await stored.client.keys(stored.layout.records, { ...options, prefix: true, limit: 1 });
-    let places: Candidates["places"] = [];
+    let added: string[] = [];
     if (keys.length > 0) {
       if (await backfill.wait(index, PENDING_MAX, options)) return undefined;
-      ({ places, revision } = await stored.scan(index, (entry) => isWithin(request, utf8Bytes(entry)), { ...options, revision: 0 }));
+      [added, revision] = await stored.scan(index, (entry) => isWithin(request, utf8Bytes(entry)), { ...options, revision: 0 });
     }
-    return {
-      entries: [],
-      count: 0,
-      more: false,
-      places,
-      unplacedCount: places.filter((place) => typeof place !== "string").length,
-      revision,
-    };
+    return { entries: [], count: 0, more: false, added, revision };
   }
 
-  /** `computed` are the entries that this read has derived from their records. */
-  async #recordsAt(index: Index<T>, entries: readonly Entry[], computed: readonly string[], options: ReadOptions): Promise<Found<T>[]> {
-    const { stored, verifier } = this.#services;
+  async #recordsAt(index: Index, entries: readonly Entry[], options: ReadOptions): Promise<Found<T>[]> {
+    const { stored } = this.#services;
     const ids = entries.map(({ text }) => index.split(text)[1]);
     const values = this.#use === "bulk" ? [] : await stored.values(ids, options);
-    const differing: string[] = [];
-    const found = entries.map(({ text, key }, at): Found<T> => {
+    return entries.map(({ text, key }, at): Found<T> => {
       const [id, value] = [ids[at] as string, values[at]];
       if (value === undefined) return { key, id };
+      const parsed = stored.parse(value);
+      const own = parsed === undefined ? [text] : stored.entriesIn(index, id, parsed);
+      if (!own.includes(text)) stored.warn(index, "a plain put has left an entry behind; indexed() lists all such records");
+      if ((own.length > 1 ? this.range.firstOf(own) : own[0]) !== text) return { key, id };
       try {
-        const record = stored.decode(id, value);
-        const own = index.entriesOf(record, id);
-        if (!own.includes(text) && !computed.includes(text)) differing.push(text);
-        else if (own.length > 1 && this.range.firstOf(own) !== text) return { key, id };
-        return { key, id, record };
+        return { key, id, record: stored.decode(id, value, parsed) };
       } catch (error) {
-        return ids.indexOf(id) < at ? { key, id } : { key, id, undecodable: stored.undecodable(id, error) };
+        return parsed === undefined && ids.indexOf(id) < at ? { key, id } : { key, id, undecodable: stored.undecodable(id, error) };
       }
     });
-    if (differing.length === 0) return found;
-    const stale = await verifier.staleAmong(index, differing, options);
-    return found.map((one, at) => (stale.includes((entries[at] as Entry).text) ? { key: one.key, id: one.id } : one));
   }
 }
 

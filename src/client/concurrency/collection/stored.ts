@@ -1,50 +1,30 @@
 /** Reads a collection's stored records, outside of transactions. */
-import { isRpcError } from "../../../api/index.ts";
-import { keyStringOf, utf8Bytes } from "../../../base/bytes/bytes.ts";
+import { isRpcError, KvService } from "../../../api/index.ts";
+import { copyBytes, keyStringOf, utf8Bytes, utf8Text } from "../../../base/bytes/bytes.ts";
 import { EtcdError } from "../../../base/errors.ts";
-import { decoderOf } from "../../codec.ts";
+import { IndexKeys, StoredIndex } from "../../../base/stored-index.ts";
+import type { Codec } from "../../codec.ts";
 import type { CallOptions } from "../../deadline.ts";
-import { UndecodableError } from "../../errors.ts";
+import { InvalidUseError, UndecodableError } from "../../errors.ts";
+import { typeName } from "../../fingerprint.ts";
 import { readMany } from "../../many-keys.ts";
-import { op } from "../../txn.ts";
+import { rangeRequest } from "../../requests.ts";
+import { headerOf } from "../../results.ts";
+import { validationOf, withoutSchema } from "../../validation.ts";
 import { warnOnce } from "../../warning.ts";
 import type { RecordClient } from "../records.ts";
-import { endOf, type Index, type Layout, partsIn } from "./layout.ts";
-import type { UndecodableRecord } from "./types.ts";
+import { exactPathOf } from "./key-range.ts";
+import { endOf, type Index, type Layout, listOf, partsIn } from "./layout.ts";
+import type { KeyParts, UndecodableRecord } from "./types.ts";
 
-/** With more pending records, an index counts as incomplete. One request reads so many. */
-export const PENDING_MAX = 128;
 /** So many records with one key are reported. */
 export const DUPLICATES_MAX = 100;
 /** A call waits so long for an incomplete index. */
 export const WAIT_MS = 15_000;
-const SCAN_PAGE = 1000;
+export const SCAN_PAGE = 1000;
 const RESTARTS_MAX = 3;
 
 export type ReadOptions = CallOptions & { readonly revision: number };
-
-/** A record's entries in one index, or why it cannot have any. */
-export type Place = string[] | UndecodableRecord;
-
-export function isPlaced(place: Place): place is string[] {
-  return Array.isArray(place);
-}
-
-interface Marks {
-  readonly kvs: readonly { readonly key: string }[];
-}
-
-/** The state of an index, as far as it concerns one key. */
-export interface KeyState {
-  /** See {@link waitingIds}. */
-  readonly ids: string[] | undefined;
-  /** The backfill has not passed all records yet. */
-  readonly isFilling: boolean;
-  readonly hasGuard: boolean;
-  /** The first entries of the key. */
-  readonly entries: readonly string[];
-  readonly revision: number;
-}
 
 /** Whether the user lacks the permission or the space for a write. */
 export function cannotWrite(error: unknown): boolean {
@@ -62,31 +42,60 @@ export async function despiteCompaction<Result>(read: (isFirst: boolean) => Prom
   }
 }
 
+export function hasInstant(id: KeyParts): boolean {
+  return listOf(id).some((part) => typeof part === "object" && typeName(part) === "Temporal.Instant");
+}
+
 export class Stored<T> {
   readonly client: RecordClient;
   readonly layout: Layout<T>;
-  /** This program cannot place the records that were skipped up to this revision. Its schema may accept later ones. */
-  readonly triedUpTo = new Map<Index<T>, number>();
   /** The types that stored keys are known to have, by their position. */
   readonly provenTypes = new Set<string>();
   /** Identifies the collection among those of all namespaces. */
   readonly fullName: string;
-  readonly #decode: (stored: Uint8Array) => T;
+  readonly #plain: Codec<unknown>;
+  readonly #convert: (parsed: unknown) => T;
+  /** By their registrations. The definition of an ID never changes. */
+  readonly #indexes: Map<string, IndexKeys | Index>;
 
   constructor(client: RecordClient, layout: Layout<T>) {
     this.client = client;
     this.layout = layout;
     this.fullName = keyStringOf(client.coding.prefix) + layout.name;
-    this.#decode = decoderOf(layout.codec, "value");
+    this.#plain = withoutSchema(layout.codec);
+    this.#convert = validationOf(layout.codec)?.convert ?? ((parsed) => parsed as T);
+    this.#indexes = new Map(layout.indexes.map((index) => [index.registration, index]));
   }
 
-  /** @throws UndecodableError with the record's key */
-  decode(id: string, stored: Uint8Array): T {
+  /** The stored value without a schema. Undefined if the bytes are not in the codec's format. */
+  parse(stored: Uint8Array): unknown {
     try {
-      return this.#decode(stored);
-    } catch (error) {
+      return this.#parse(stored);
+    } catch {
+      return undefined;
+    }
+  }
+
+  #parse(stored: Uint8Array): unknown {
+    return this.#plain.decode(this.layout.format === "json" ? stored : copyBytes(stored));
+  }
+
+  /** The schema may modify `parsed`. @throws UndecodableError with the record's key */
+  decode(id: string, stored: Uint8Array, parsed?: unknown): T {
+    try {
+      return this.#convert(parsed ?? this.#parse(stored));
+    } catch (cause) {
       const key = this.client.coding.nameOf(this.client.encodeKey(utf8Bytes(this.layout.records + id)));
-      throw new UndecodableError("value", { cause: (error as Error).cause, key });
+      throw new UndecodableError("value", { cause, key });
+    }
+  }
+
+  /** Undefined if the schema rejects the value. */
+  decodable(stored: Uint8Array): T | undefined {
+    try {
+      return this.#convert(this.#parse(stored));
+    } catch {
+      return undefined;
     }
   }
 
@@ -94,63 +103,61 @@ export class Stored<T> {
     return { key: this.layout.records + id, id: partsIn(id), error };
   }
 
-  warn(index: Index<T>, problem: string): void {
+  /** Takes the value at the ID's key. That key has only the millisecond of an instant. */
+  hasId(stored: Uint8Array | undefined, id: KeyParts): boolean {
+    if (stored === undefined || !hasInstant(id)) return stored !== undefined;
+    const record = this.decodable(stored);
+    // The caller reports or replaces an undecodable record.
+    return record === undefined || exactPathOf(this.layout.idOf(record)) === exactPathOf(id);
+  }
+
+  warn(index: Index, problem: string): void {
     warnOnce("HOLDFAST_INDEX", `index ${index.name} of the collection ${this.layout.name}: ${problem}`);
   }
 
-  placeOf(index: Index<T>, id: string, stored: Uint8Array): Place {
+  /** Empty if the index cannot hold the value, which was then stored without this index. */
+  entriesIn(index: Index, id: string, parsed: unknown): string[] {
     try {
-      return index.entriesOf(this.decode(id, stored), id);
+      return index.keysOf(parsed).map((key) => index.entries + key + id);
     } catch (error) {
-      return this.undecodable(id, error);
+      this.warn(index, `it lacks a record, because ${(error as Error).message}; indexed() lists all such records`);
+      return [];
     }
   }
 
-  /** Reads the marks of the records that may belong in the index but have no entry. */
-  waitingOps(index: Index<T>, max = PENDING_MAX, revision = 0) {
-    const first = { prefix: true, limit: max + 1, revision };
-    return [
-      op.range(index.pending, first),
-      op.range(index.skipped, { ...first, minModRevision: this.untriedFrom(index, revision) }),
-    ] as const;
+  /** Undefined if the value cannot be parsed. Such a record keeps the entries that it has. */
+  placeOf(index: Index, id: string, stored: Uint8Array): string[] | undefined {
+    const parsed = this.parse(stored);
+    if (parsed !== undefined) return this.entriesIn(index, id, parsed);
+    this.warn(index, "the codec cannot parse a record; indexed() lists all such records");
+    return undefined;
   }
 
-  /** See {@link waitingIds}. */
-  async waiting(index: Index<T>, max: number, { revision, ...options }: ReadOptions): Promise<Pick<KeyState, "ids" | "revision">> {
-    const txn = this.client.txn().do(...this.waitingOps(index, max, revision));
-    const read = await txn.commit(options);
-    return { ids: waitingIds(index, read.results, max), revision: revision || read.revision };
-  }
-
-  /** Each of `sames` is the prefix of a key's entries. */
-  async statesOf(index: Index<T>, sames: readonly string[], max: number, { revision, signal }: ReadOptions): Promise<KeyState[]> {
-    const first = { prefix: true, limit: DUPLICATES_MAX, revision };
-    const read = await this.client
-      .txn()
-      .do(op.get(index.guard, { revision }), ...this.waitingOps(index, max, revision))
-      .do(...sames.map((same) => op.range(same, first)))
-      .commit({ signal });
-    const [guard, pending, untried, ...found] = read.results;
-    const [ids, isFilling] = [waitingIds(index, [pending, untried], max), pending?.kvs[0]?.key === index.pending];
-    return found.map(({ kvs }) => ({
-      ids,
-      isFilling,
-      hasGuard: guard !== undefined,
-      entries: kvs.map(({ key }) => key),
-      revision: revision || read.revision,
-    }));
+  entriesOf(index: Index, id: string, stored: Uint8Array): string[] {
+    return this.placeOf(index, id, stored) ?? [];
   }
 
   /**
-   * A read at an earlier `revision` also sees the marks that this program has since replaced with
-   * entries.
+   * An index of 0.10.0 has no definition, so only its keys are returned.
+   * @throws InvalidUseError if this program cannot compute the index's entries
    */
-  untriedFrom(index: Index<T>, revision = 0): number {
-    const triedUpTo = this.triedUpTo.get(index) ?? 0;
-    return revision > 0 && revision < triedUpTo ? 1 : triedUpTo + 1;
+  async registeredAs(registration: string, options: ReadOptions): Promise<IndexKeys | Index> {
+    const known = this.#indexes.get(registration);
+    if (known !== undefined) return known;
+    const { root, registrations, name, format } = this.layout;
+    const keys = new IndexKeys(root, registration.slice(registrations.length));
+    const definition = await this.client.get(keys.definitionKey, options);
+    const index = definition && StoredIndex.parse(root, keys, utf8Text(definition.value));
+    if (definition !== undefined && index?.definition.format !== format) {
+      const problem = index ? `is for the format ${index.definition.format}, but this program writes ${format}` : "is from a later release";
+      const advice = "write with a program that declares it, or delete it with dropOtherIndexes()";
+      throw new InvalidUseError(`the index ${keys.name} of the collection ${name} ${problem}; ${advice}`);
+    }
+    this.#indexes.set(registration, index ?? keys);
+    return index ?? keys;
   }
 
-  /** Only pass them to {@link decode}: they are not copied. */
+  /** Only pass them to {@link decode} and {@link parse}: they are not copied. */
   async values(ids: readonly string[], options: ReadOptions): Promise<(Uint8Array | undefined)[]> {
     const { client } = this;
     const keys = ids.map((id) => this.layout.records + id);
@@ -158,33 +165,33 @@ export class Stored<T> {
     return readMany(client.coding, client.caller, keys, options, (kv) => kv?.value);
   }
 
-  /** Computes what the backfill would store for the records with these IDs. */
-  async places(index: Index<T>, ids: readonly string[], options: ReadOptions): Promise<(string | UndecodableRecord)[]> {
-    const values = ids.length === 0 ? [] : await this.values(ids, options);
-    return values.flatMap<string | UndecodableRecord>((stored, at) => (stored && this.placeOf(index, ids[at] as string, stored)) ?? []);
+  /**
+   * Reads the keys in a folder whose names follow `after`, up to and including `last`. The values are
+   * not copied.
+   */
+  async folder(folder: string, { after, last, limit }: { after: string; last?: string | undefined; limit?: number }, options: ReadOptions) {
+    const { coding, caller } = this.client;
+    const end = last === undefined ? endOf(folder) : `${folder}${last}\0`;
+    const request = rangeRequest(coding, `${folder}${after}\0`, { end, limit, revision: options.revision });
+    const response = await caller.unary(KvService.range, request, options, "read");
+    const offset = coding.key(folder).length;
+    return {
+      kvs: new Map(response.kvs.map((kv) => [utf8Text(kv.key.subarray(offset)), kv])),
+      /** Undefined at the end of the folder. */
+      last: response.more ? utf8Text(response.kvs.at(-1)?.key.subarray(offset) as Uint8Array) : undefined,
+      revision: options.revision || headerOf(response).revision,
+    };
   }
 
-  /** Like {@link places} for all records, at one revision. It keeps only the wanted entries. */
-  async scan(index: Index<T>, isWanted: (entry: string) => boolean, { revision, ...options }: ReadOptions) {
-    const { records } = this.layout;
-    const places: (string | UndecodableRecord)[] = [];
-    for (let after: string | undefined = records; after !== undefined;) {
-      const from: string = `${after}\0`;
-      const page = await this.client.range(from, { ...options, end: endOf(records), limit: SCAN_PAGE, revision });
-      revision ||= page.revision;
-      for (const { key, value } of page.kvs) {
-        const place = this.placeOf(index, key.slice(records.length), value);
-        places.push(...(isPlaced(place) ? place.filter(isWanted) : [place]));
-      }
-      after = page.more ? page.kvs.at(-1)?.key : undefined;
+  /** Computes the wanted entries from all records, at one revision. */
+  async scan(index: Index, isWanted: (entry: string) => boolean, options: ReadOptions): Promise<[entries: string[], revision: number]> {
+    const entries: string[] = [];
+    let { revision } = options;
+    for (let after: string | undefined = ""; after !== undefined;) {
+      const page = await this.folder(this.layout.records, { after, limit: SCAN_PAGE }, { ...options, revision });
+      for (const [id, { value }] of page.kvs) entries.push(...this.entriesOf(index, id, value).filter(isWanted));
+      ({ last: after, revision } = page);
     }
-    return { places, revision };
+    return [entries, revision];
   }
-}
-
-/** The IDs in the results of {@link Stored.waitingOps}. Undefined if the backfill runs, or there are too many. */
-export function waitingIds<T>(index: Index<T>, results: readonly (Marks | undefined)[], max = PENDING_MAX): string[] | undefined {
-  const keys = results.flatMap((marks) => marks?.kvs ?? []);
-  if (keys.length > max || keys[0]?.key === index.pending) return undefined;
-  return keys.map(({ key }) => key.slice((key.startsWith(index.pending) ? index.pending : index.skipped).length));
 }

@@ -7,12 +7,12 @@ import { type Reading, readingOf, written } from "../../validation.ts";
 import { RecordExistsError } from "../errors.ts";
 import type { WriteOptions } from "../stm.ts";
 import type { AnyTransaction } from "../stm-scope.ts";
-import { RANGE_NAMES } from "./key-range.ts";
+import type { Services } from "./backfill.ts";
+import { entriesWith, RANGE_NAMES } from "./key-range.ts";
 import { listOf, partsIn } from "./layout.ts";
 import { prepare } from "./prepared.ts";
 import { idsInRange } from "./range-reads.ts";
 import { RecordWrites } from "./record-writes.ts";
-import type { Services } from "./services.ts";
 import type { Stored } from "./stored.ts";
 import type { KeyParts, RecordRangeOptions } from "./types.ts";
 
@@ -21,7 +21,6 @@ const WRITE_OPTIONS = new OptionNames<WriteOptions>(WRITE_NAMES);
 const RANGE_OPTIONS = new OptionNames<RecordRangeOptions>({ ...RANGE_NAMES, limit: true, descending: FLAG });
 
 export class RecordTransaction<T> {
-  readonly #services: Services<T>;
   readonly #stored: Stored<T>;
   readonly #writes: RecordWrites<T>;
   /** The records that the transaction has read, by ID. A put changes only the fields that differ. */
@@ -29,19 +28,21 @@ export class RecordTransaction<T> {
 
   /** `timeoutMs` limits a wait for a backfill. */
   constructor(services: Services<T>, transaction: AnyTransaction, timeoutMs?: number) {
-    this.#services = services;
     this.#stored = services.stored;
     this.#writes = new RecordWrites(services, transaction, timeoutMs);
   }
 
   get(id: KeyParts): Promise<T | undefined> {
-    return this.#writes.scope.inOrder(() => this.#get(keyPath(...listOf(id))));
+    return this.#writes.scope.inOrder(async () => {
+      const path = keyPath(...listOf(id));
+      return this.#stored.hasId(await this.#writes.value(path), id) ? this.#get(path) : undefined;
+    });
   }
 
   getBy(name: string, key: KeyParts): Promise<T | undefined> {
     return this.#writes.scope.inOrder(async () => {
       const index = this.#stored.layout.index(name, true);
-      const id = await this.#writes.unique.find(index, index.entriesWith(key));
+      const id = await this.#writes.unique.find(index, entriesWith(index, key));
       return id === undefined ? undefined : this.#get(id);
     });
   }
@@ -49,7 +50,7 @@ export class RecordTransaction<T> {
   range(selection: RecordRangeOptions = {}): Promise<T[]> {
     return this.#writes.scope.inOrder(async () => {
       RANGE_OPTIONS.check("range", selection);
-      const ids = await idsInRange(this.#services, this.#writes, selection);
+      const ids = await idsInRange(this.#writes, selection);
       return Promise.all(ids.map((id) => this.#get(id) as Promise<T>));
     });
   }
@@ -58,7 +59,8 @@ export class RecordTransaction<T> {
     return this.#writes.scope.inOrder(async () => {
       checked("create", options);
       const prepared = prepare(this.#stored, record);
-      if ((await this.#writes.value(prepared.id)) !== undefined)
+      await this.#writes.preload([prepared.id]);
+      if (this.#stored.hasId(await this.#writes.value(prepared.id), prepared.parts))
         throw new RecordExistsError({ collection: this.#stored.layout.name, id: partsIn(prepared.id) });
       await this.#writes.put(prepared, options);
     });
@@ -77,8 +79,9 @@ export class RecordTransaction<T> {
     return this.#writes.scope.inOrder(async () => {
       const path = keyPath(...listOf(id));
       const { lease, ttlSeconds, keepLease = (lease ?? ttlSeconds) === undefined } = checked("update", options) ?? {};
-      const { stored } = await this.#writes.scope.read(this.#stored.layout.records + path);
-      if (stored === undefined) return undefined;
+      await this.#writes.preload([path]);
+      const stored = await this.#writes.value(path);
+      if (stored === undefined || !this.#stored.hasId(stored, id)) return undefined;
       const record = await this.#writes.update(path, stored, this.#stored.decode(path, stored), change, { lease, ttlSeconds, keepLease });
       if (record === undefined) throw new InvalidUseError("the function of update must return the new record");
       return record;
@@ -86,15 +89,18 @@ export class RecordTransaction<T> {
   }
 
   delete(id: KeyParts): Promise<boolean> {
-    return this.#writes.scope.inOrder(() => {
+    return this.#writes.scope.inOrder(async () => {
       const path = keyPath(...listOf(id));
+      await this.#writes.preload([path], false);
+      const stored = await this.#writes.value(path);
+      if (stored !== undefined && !this.#stored.hasId(stored, id)) return false;
       this.#readings.delete(path);
       return this.#writes.delete(path);
     });
   }
 
   async #get(id: string): Promise<T | undefined> {
-    const { stored } = await this.#writes.scope.read(this.#stored.layout.records + id);
+    const stored = await this.#writes.value(id);
     if (stored === undefined) return undefined;
     const record = this.#stored.decode(id, stored);
     this.#readings.set(id, readingOf(this.#stored.layout.codec, stored, record));

@@ -9,20 +9,74 @@ import type { WriteOptions } from "../stm.ts";
 /** One key part, or several. */
 export type KeyParts = KeyPart | readonly [KeyPart] | readonly KeyPart[];
 
+type List<Item> = readonly Item[] | ReadonlySet<Item>;
+/** The type of a field as an index sees it. With `Lists`, a list stands for its items. */
+type Leaf<T, Lists = true> = T extends KeyPart
+  ? T
+  : T extends { toJSON(): string }
+    ? string
+    : T extends List<infer Item>
+      ? Lists extends true
+        ? Leaf<Item, false>
+        : never
+      : never;
+/** The paths of the fields whose type may be `Value`, up to six levels deep. */
+type Path<T, Value, Lists, Depth extends 0[] = []> = unknown extends T
+  ? string
+  : T extends KeyPart | { toJSON(): string } | (Depth["length"] extends 6 ? unknown : never)
+    ? never
+    : T extends List<infer Item>
+      ? Lists extends true
+        ? Path<Item, Value, Lists, [...Depth, 0]>
+        : never
+      : // `infer` keeps the compiler from expanding the recursion for a generic record.
+        {
+            [Name in keyof T & string]:
+              | (unknown extends T[Name] ? Name : Extract<Leaf<T[Name], Lists>, Value> extends never ? never : Name)
+              | `${Name}.${Path<T[Name], Value, Lists, [...Depth, 0]>}`;
+          }[keyof T & string] extends infer Found extends string
+        ? Found
+        : never;
+type ValueAt<T, At> = unknown extends T
+  ? KeyPart
+  : T extends List<infer Item>
+    ? ValueAt<Item, At>
+    : At extends keyof T
+      ? unknown extends T[At]
+        ? KeyPart
+        : Leaf<T[At]>
+      : At extends `${infer Name extends keyof T & string}.${infer Rest}`
+        ? ValueAt<T[Name], Rest>
+        : never;
+type PartOf<T, Lists> = Path<T, Exclude<KeyPart, Instant>, Lists> | { readonly time: Path<T, string | number | Date | Instant, Lists> };
+type PartsOf<T, Lists> = PartOf<T, Lists> | readonly PartOf<T, Lists>[];
+type Constant = string | number | boolean;
+type OneOrMore<Value> = Value | readonly Value[];
+
 export interface IndexDefinition<T> {
-  /** The record's place in the index. It must depend only on the record. Undefined or null leaves it out. */
-  key(record: T): KeyParts | undefined | null;
+  /**
+   * The path of a stored field, such as `"email"` or `"address.city"`, or a list of such paths. The
+   * index leaves a record out if one of them is absent or null. `{ time: path }` sorts a
+   * `Temporal.Instant`, an ISO 8601 text or Unix milliseconds as a time. A `Date` needs no mark.
+   */
+  readonly key: PartsOf<T, false>;
   readonly keys?: undefined;
   /** No two records may have the same key. Default false. */
   readonly unique?: boolean | undefined;
-  /** Increase it whenever the function changes. Default 1. */
-  readonly version?: number | undefined;
+  /**
+   * The index has only the records in which each of these fields has the constant, or one of the
+   * list. Null also matches an absent field.
+   */
+  readonly where?: { readonly [At in Path<T, KeyPart, false>]?: OneOrMore<(ValueAt<T, At> & Constant) | null> } | undefined;
 }
 
 /** An index in which a record has several keys, such as its labels. */
-export interface MultiKeyIndexDefinition<T> extends Pick<IndexDefinition<T>, "unique" | "version"> {
-  /** They must depend only on the record. A record can have 60 keys in all its indexes together. */
-  keys(record: T): readonly KeyParts[] | undefined | null;
+export interface MultiKeyIndexDefinition<T> extends Pick<IndexDefinition<T>, "unique" | "where"> {
+  /**
+   * Like `key`, but one path may lead to a list or through it, and each item gives a key. A record
+   * can have 60 keys in all its indexes together.
+   */
+  readonly keys: PartsOf<T, true>;
   readonly key?: undefined;
 }
 
@@ -43,11 +97,16 @@ export type UniqueIndex<Indexes> = {
   [Name in keyof Indexes]: Indexes[Name] extends { readonly unique: true } ? Name : never;
 }[keyof Indexes] &
   string;
-export type IndexKey<Index> = Index extends { key(record: never): infer Key }
-  ? NonNullable<Key>
-  : Index extends { keys(record: never): readonly (infer Key)[] | undefined | null }
-    ? Key
+/** The type of a key in an index of the records `T`. */
+export type IndexKey<T, Index> = Index extends { readonly key: infer Parts extends object | string }
+  ? KeyOf<T, Parts>
+  : Index extends { readonly keys: infer Parts }
+    ? KeyOf<T, Parts>
     : never;
+type KeyOf<T, Parts> = Parts extends readonly unknown[] ? { readonly [At in keyof Parts]: KeyOf<T, Parts[At]> } : PartValue<T, Parts>;
+type PartValue<T, Part> = Part extends { readonly time: infer At } ? Date | Instant | ValueAt<T, At> : ValueAt<T, Part>;
+/** The type of each index's key, by its name. */
+export type KeysByIndex<T, Indexes> = { [Name in keyof Indexes]: string extends Name ? KeyParts : IndexKey<T, Indexes[Name]> };
 
 /** A range of an index, or of the IDs. */
 export interface RecordSelection<Name extends string = string> extends WaitOptions {
@@ -66,12 +125,12 @@ export interface RecordSelection<Name extends string = string> extends WaitOptio
  * what a property may also be. With `parts` of an unknown length, the types are only checked at run
  * time.
  */
-export type CheckedSelection<Given, Id, Indexes, Absent, Options = RecordPageOptions> = Given &
-  NoInfer<Expected<Given, Id, Indexes, Absent, Options>>;
+export type CheckedSelection<Given, Id, Keys, Absent, Options = RecordPageOptions> = Given &
+  NoInfer<Expected<Given, Id, Keys, Absent, Options>>;
 
-type Expected<Given, Id, Indexes, Absent, Options> = {
+type Expected<Given, Id, Keys, Absent, Options> = {
   readonly [Name in keyof Given]: Name extends "parts" | "from" | "before"
-    ? Absent | ExpectedKey<Name, PartList<SelectedKey<Option<Given, "index">, Id, Indexes>>, GivenParts<Given>>
+    ? Absent | ExpectedKey<Name, PartList<SelectedKey<Option<Given, "index">, Id, Keys>>, GivenParts<Given>>
     : Name extends "index"
       ? Absent | string
       : Name extends keyof Options
@@ -86,7 +145,7 @@ type ExpectedKey<Name, List, Parts extends readonly unknown[]> = number extends 
 
 type Option<Given, Name> = Name extends keyof Given ? Given[Name] : undefined;
 type GivenParts<Given, Parts = Option<Given, "parts">> = Parts extends readonly unknown[] ? Parts : [];
-type SelectedKey<Name, Id, Indexes> = Name extends keyof Indexes ? IndexKey<Indexes[Name]> : Id;
+type SelectedKey<Name, Id, Keys> = Name extends keyof Keys ? Keys[Name] : Id;
 type PartList<Key> = unknown extends Key ? readonly KeyPart[] : Key extends KeyPart ? [Key] : Key;
 /** A bound need not be one of the stored values, so literal types are widened. */
 type Wide<Part> = Part extends string
@@ -127,7 +186,7 @@ export interface RecordRangeOptions<Name extends string = string> extends Omit<R
   readonly descending?: boolean | undefined;
 }
 
-/** A stored record that the schema or an index function rejects. */
+/** A stored record that the schema rejects. */
 export interface UndecodableRecord {
   readonly key: string;
   readonly id: KeyParts;
@@ -136,7 +195,7 @@ export interface UndecodableRecord {
 
 export interface RecordPage<T> {
   readonly records: readonly T[];
-  /** Those of this page. Without `parts` and bounds, also up to ten that the index could not place. */
+  /** The records of this page that the schema rejects. */
   readonly undecodable: readonly UndecodableRecord[];
   readonly next: string | undefined;
   readonly previous: string | undefined;
@@ -170,22 +229,16 @@ export interface RecordBatch<T> {
 export interface BackfillProgress {
   /** The records of the collection. */
   readonly total: number;
-  /** Those that the backfill has yet to place. A program without the index adds to them. */
+  /** Those that the backfill has yet to place. A replica of 0.10.0 adds to them. */
   readonly remaining: number;
 }
 
 export interface BulkResult {
   /** The records that were deleted or written. */
   readonly count: number;
-  /**
-   * The records that were left as they are although they may match: the schema or the index
-   * function rejects them.
-   */
+  /** The selected records that `updateAll` has left as they are, because the schema rejects them. */
   readonly skipped: number;
-  /**
-   * Up to 100 of them. Those that the index could not place are listed only without `parts` and
-   * bounds.
-   */
+  /** Up to 100 of them. */
   readonly undecodable: readonly UndecodableRecord[];
 }
 
@@ -193,15 +246,15 @@ export interface BulkResult {
 export interface CollectionTransaction<T, Id, Indexes> {
   /** @throws UndecodableError */
   get(id: Id): Promise<T | undefined>;
-  /** @throws DuplicateError if a program without the index has given the key to several records */
-  getBy<Name extends UniqueIndex<Indexes>>(index: Name, key: IndexKey<Indexes[Name]>): Promise<T | undefined>;
+  /** @throws DuplicateError if records from before the index share the key */
+  getBy<Name extends UniqueIndex<Indexes>>(index: Name, key: IndexKey<T, Indexes[Name]>): Promise<T | undefined>;
   /**
    * Returns the records of a selection in order, with the transaction's own writes. The transaction
    * runs again if a record enters, leaves or changes there. Each takes one of its 128 conflict checks.
-   * @throws UndecodableError, IndexMismatchError, IndexNotReadyError
+   * @throws UndecodableError, IndexNotReadyError
    */
   range<const Given extends RecordRangeOptions<keyof Indexes & string>>(
-    selection: CheckedSelection<Given, Id, Indexes, undefined, RecordRangeOptions>,
+    selection: CheckedSelection<Given, Id, KeysByIndex<T, Indexes>, undefined, RecordRangeOptions>,
   ): Promise<T[]>;
   /** Like `put`, unless a record has the ID. @throws RecordExistsError, DuplicateError */
   create(record: T, options?: Omit<WriteOptions, "keepLease">): Promise<void>;

@@ -17,7 +17,7 @@ export async function checkCollection({ client, participants }: Service): Promis
     assert.deepEqual((await users.page({ index })).records, expected, `the index ${index} differs from the records`);
   }
   // A page skips an entry whose record is gone.
-  const entries = await client.count("users/index/", { prefix: true });
+  const entries = (await client.keys("users/index/", { prefix: true })).keys.filter(({ key }) => !key.endsWith("/definition")).length;
   assert(entries === 2 * records.length, `two indexes have ${entries} keys for ${records.length} records`);
   const duplicates = withOutcome(calls, "duplicate").length;
   return `${withOutcome(calls, "acknowledged").length} record writes and ${duplicates} duplicates`;
