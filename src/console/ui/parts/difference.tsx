@@ -62,7 +62,7 @@ export function Difference({ before, after }: DifferenceProps) {
 }
 
 async function compare(before: ByteText, after: ByteText): Promise<Compared> {
-  const [{ diffLines }, decoded] = await Promise.all([import("diff"), decode(before, after)]);
+  const [{ diffLines }, decoded] = await Promise.all([import("./diff-lines.ts"), decode(before, after)]);
   const { from, to, isCut } = readable(...decoded);
   const [wideFrom, wideTo] = [from && indented(from), to && indented(to)];
   // Indenting must not hide a change of the layout.
