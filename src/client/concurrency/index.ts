@@ -23,6 +23,7 @@ export type {
   RecordRangeOptions,
   RecordSelection,
   RecordWatchOptions,
+  UndecodableChange,
   UndecodableRecord,
   UniqueIndex,
 } from "./collection/types.ts";

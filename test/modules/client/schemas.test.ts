@@ -328,11 +328,11 @@ describe("a Temporal.Instant, which JSON stores as text", () => {
   type Instant = { epochMilliseconds: number };
   const at = (globalThis as unknown as { Temporal: { Now: { instant(): Instant } } }).Temporal.Now.instant();
 
-  it.each<[string, (record: { at: Instant }) => unknown]>([
-    ["does not sort by time", (record) => ["tenant", record.at]],
-    ["is missing once the record is read back", (record) => record.at.epochMilliseconds],
-  ])("is rejected as an index key that %s", async (message, key) => {
-    const events = new Collection(fresh(), "e", { codec: json<{ at: Instant }>(), id: () => 1, indexes: { at: { key: key as () => 1 } } });
+  it.each([
+    ['{ time: "at" }', ["tenant", "at"]],
+    ["is not stored", "at.epochMilliseconds"],
+  ])("is rejected as an index key that would be wrong: %s", async (message, key) => {
+    const events = new Collection(fresh(), "e", { codec: json<{ at: Instant }>(), id: () => 1, indexes: { at: { key: key as never } } });
     await expect(events.put({ at })).rejects.toMatchObject(rejection(message));
   });
 

@@ -219,9 +219,17 @@ export interface RecordChange<T> {
   readonly revision: number;
 }
 
+/** A change of a selected record that the schema rejects. Once it is decodable, it enters as usual. */
+export interface UndecodableChange extends UndecodableRecord {
+  readonly type: "enter" | "change" | "leave";
+  readonly revision: number;
+}
+
 export interface RecordBatch<T> {
   /** In ascending revision order. All changes of a transaction are in the same batch. */
   readonly changes: readonly RecordChange<T>[];
+  /** Apply them after `changes`. A record that becomes undecodable leaves there, and enters here. */
+  readonly undecodable: readonly UndecodableChange[];
   /** All changes up to this revision have been delivered. */
   readonly revision: number;
 }
