@@ -134,7 +134,6 @@ const TABLE: Readonly<Record<string, Readonly<Record<string, "all" | "types" | "
     base: [
       "src/base/text/amounts.ts",
       "src/base/undo-rule.ts",
-      "src/base/collection-upkeep.ts",
       "src/base/collection-plan.ts",
       "src/base/job-folders.ts",
       "src/base/lock-claims.ts",

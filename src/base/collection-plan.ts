@@ -20,7 +20,7 @@ const GUARD = /^unique\/[\w-]+\/guard$/;
 const INDEX_FOLDERS = ["index/", "indexes/", "owned/"];
 const RECORDS = "records/";
 /** A transaction has room for fewer, and a folder named `indexes/` may hold other data. */
-const INDEXES_MAX = 128;
+export const INDEXES_MAX = 128;
 /** The check of a unique key reads so many records that have no entry yet. */
 const UNLISTED_MAX = 1000;
 
@@ -52,10 +52,6 @@ export interface Plan {
   /** Comparisons of the modification revision of each of these keys. */
   readonly guards: (Keys & { readonly result: "LESS" | "GREATER"; readonly revision: bigint })[];
   readonly writes: KeyWrite[];
-  /** The unique indexes that only 0.10.0 has registered. Only its programs can compute their keys. */
-  readonly unchecked: string[];
-  /** The user may not read the registrations, so the key may be a record or any other key. */
-  isUnreadable: boolean;
 }
 
 /** Why a write cannot keep the indexes exact. */
@@ -78,6 +74,11 @@ const storedOf = (text: string): string => Array.from(new TextEncoder().encode(t
 /** Yields each way to split the key into a collection's prefix and the rest. An ID may contain slashes. */
 function* splitsOf(key: string): Generator<[root: string, rest: string]> {
   for (let end = key.indexOf("/") + 1; end > 0; end = key.indexOf("/", end) + 1) yield [key.slice(0, end), key.slice(end)];
+}
+
+/** The prefixes of the collections that the key would be a record of. */
+export function rootsOf(key: string): string[] {
+  return [...splitsOf(key)].filter(([, rest]) => rest.startsWith(RECORDS)).map(([root]) => root);
 }
 
 /** The keys in a value of `owned/`, relative to `index/`. */
@@ -104,9 +105,12 @@ export function isIndexKey(key: string, value: string): boolean {
   return false;
 }
 
+/** Whether a key may be a record, for a user who may not read the registrations. */
+type MayBeRecord = (key: string) => Promise<boolean>;
+
 /** If a guard fails, call it again. Without `unpack`, it rejects puts of indexed MessagePack records. */
-export async function planOf(write: KeyWrite, read: ReadKeys, unpack?: Unpack): Promise<Plan | Rejection> {
-  const planner = new Planner(read, unpack);
+export async function planOf(write: KeyWrite, read: ReadKeys, unpack?: Unpack, mayBeRecord?: MayBeRecord): Promise<Plan | Rejection> {
+  const planner = new Planner(read, unpack, mayBeRecord);
   try {
     if (write.value !== undefined && isIndexKey(write.key, write.value)) throw indexKeyRejection();
     for (const [root, rest] of splitsOf(write.key)) await planner.add(write, root, rest);
@@ -122,11 +126,13 @@ function indexKeyRejection(): Rejection {
 }
 
 class Planner {
-  readonly plan: Plan = { guards: [], writes: [], unchecked: [], isUnreadable: false };
+  readonly plan: Plan = { guards: [], writes: [] };
   readonly #read: ReadKeys;
   readonly #unpack: Unpack | undefined;
+  readonly #mayBeRecord: MayBeRecord;
 
-  constructor(read: ReadKeys, unpack: Unpack | undefined) {
+  constructor(read: ReadKeys, unpack: Unpack | undefined, mayBeRecord: MayBeRecord = async () => true) {
+    this.#mayBeRecord = mayBeRecord;
     this.#read = read;
     this.#unpack = unpack;
   }
@@ -140,9 +146,15 @@ class Planner {
     if (![RECORDS, ...INDEX_FOLDERS, ...(write.isPrefix ? ["unique/"] : [])].some(reaches)) return;
     const registrations = { key: `${root}indexes/`, isPrefix: true };
     const found = await this.#read({ ...registrations, limit: INDEXES_MAX });
-    if (found === undefined) this.plan.isUnreadable ||= reaches(RECORDS);
-    else this.plan.guards.push({ ...registrations, result: "LESS", revision: found.revision + 1n });
-    const indexes = (found?.kvs ?? [])
+    if (found === undefined) {
+      if (!reaches(RECORDS) || !(await this.#mayBeRecord(rest.startsWith(RECORDS) ? write.key : root + RECORDS))) return;
+      throw new Rejection(
+        "permission",
+        `the write may change a collection's indexes; it needs permission to read and write ${textOf(root)}`,
+      );
+    }
+    this.plan.guards.push({ ...registrations, result: "LESS", revision: found.revision + 1n });
+    const indexes = found.kvs
       .map(({ key, value }) => (value === "" ? key.slice(registrations.key.length) : ""))
       .filter((id) => INDEX_ID.test(id))
       .map((id) => new IndexKeys(root, id));
@@ -173,7 +185,11 @@ class Planner {
       // An index of 0.10.0 has no definition. Its programs replace the mark with the entries.
       for (const index of indexes.filter((one) => !(one instanceof StoredIndex))) {
         keys.push(index.pending + id);
-        if (index.isUnique && !defined.some(({ name, isUnique }) => isUnique && name === index.name)) this.plan.unchecked.push(index.name);
+        if (index.isUnique && !defined.some(({ name, isUnique }) => isUnique && name === index.name))
+          throw new Rejection(
+            "unknown-format",
+            `the unique index ${index.name} is a function of a 0.10.0 program; write the record with that program, or declare the index by its fields`,
+          );
       }
     }
     const folder = `${root}index/`;
@@ -280,5 +296,6 @@ function withoutRecords(root: string, idPrefix: string, indexes: readonly IndexK
     // A running backfill compares it.
     { key: registration, value: "" },
   ]);
-  return [{ key: `${root}owned/${idPrefix}`, isPrefix: true }, ...emptied];
+  const completed = new Set(indexes.flatMap((index) => (idPrefix === "" && index.isUnique ? index.completed : [])));
+  return [{ key: `${root}owned/${idPrefix}`, isPrefix: true }, ...emptied, ...Array.from(completed, (key) => ({ key, value: "" }))];
 }

@@ -8,9 +8,10 @@
 import type { ArchivedPrefix } from "../../add-ons/continuous-backup/tools/read-prefix.ts";
 import * as api from "../../api/index.ts";
 import { bytesOfKey, concatBytes, copyBytes, equalBytes, type KeyString, keyStringOf, utf8Text } from "../../base/bytes/bytes.ts";
-import { isIndexKey, type Keys, type KeyWrite, type ReadKeys, upkeepOf } from "../../base/collection-upkeep.ts";
+import { isIndexKey, type Keys, type KeyWrite, planOf, type ReadKeys, Rejection, rootsOf } from "../../base/collection-plan.ts";
 import { EtcdError } from "../../base/errors.ts";
 import { blockOf, type JobFates, jobKeyOf, type LeftOut, ownedAs, restoredKey, scopeOf } from "../../base/undo-rule.ts";
+import { msgpack } from "../../client/msgpack.ts";
 import { ExitError } from "../cobra/command.ts";
 import type { Client } from "./client.ts";
 import { Status } from "./context.ts";
@@ -30,6 +31,12 @@ export interface Difference {
   readonly leftOut?: LeftOut | undefined;
 }
 
+/** A difference that was not written. Without a rejection, the cluster has changed since the comparison. */
+export interface Unwritten {
+  readonly difference: Difference;
+  readonly rejection: Rejection | undefined;
+}
+
 const PAGE_KEYS = 200;
 const CONCURRENT_WRITES = 32;
 /** A backfill can change the keys that a record owns between their read and the write. */
@@ -42,6 +49,7 @@ export class PrefixRestore {
   readonly #range: KeyRange;
   readonly #prefix: string;
   readonly #match: RegExp;
+  readonly #unpack = msgpack().decode;
 
   constructor(client: Client, timeoutMs: number, prefix: Uint8Array, match: RegExp) {
     this.#client = client;
@@ -82,26 +90,39 @@ export class PrefixRestore {
     return { differences: differences.sort((a, b) => Buffer.compare(a.key, b.key)), equal };
   }
 
-  /** Returns the differences that were not written, because the cluster has changed. */
-  async apply(differences: readonly Difference[], { ttlOf }: ArchivedPrefix, onDone: (count: number) => void): Promise<Difference[]> {
-    const conflicts: Difference[] = [];
+  async apply(differences: readonly Difference[], { ttlOf }: ArchivedPrefix, onDone: (count: number) => void): Promise<Unwritten[]> {
+    const unwritten = new Map<Difference, Rejection | undefined>();
     const grants = new Map<bigint, Promise<bigint>>();
     const write = async (difference: Difference): Promise<void> => {
       const lease = difference.kind.endsWith("expired") ? (difference.archived?.lease ?? 0n) : 0n;
       if (lease !== 0n && !grants.has(lease)) grants.set(lease, this.#grant(lease, ttlOf(lease)));
-      if (!(await this.#write(difference, await grants.get(lease)))) conflicts.push(difference);
+      const outcome = await this.#write(difference, await grants.get(lease));
+      if (outcome === true) unwritten.delete(difference);
+      else unwritten.set(difference, outcome || undefined);
+    };
+    const writeAll = async (batch: readonly Difference[]): Promise<void> => {
+      const outcomes = await Promise.allSettled(batch.map(write));
+      const error: unknown = outcomes.find((outcome) => outcome.status === "rejected")?.reason;
+      if (error === undefined) return;
+      if (!(error instanceof GrpcError)) throw error;
+      throw new ExitError(Status.error, `${error.message}; some keys may be restored already: run the command again for the others`);
     };
     for (let at = 0; at < differences.length;) {
       onDone(at);
       const batch = batchAt(differences, at);
       at += batch.length;
-      const outcomes = await Promise.allSettled(batch.map(write));
-      const error: unknown = outcomes.find((outcome) => outcome.status === "rejected")?.reason;
-      if (error === undefined) continue;
-      if (!(error instanceof GrpcError)) throw error;
-      throw new ExitError(Status.error, `${error.message}; some keys may be restored already: run the command again for the others`);
+      await writeAll(batch);
     }
-    return conflicts;
+    // A later write can free a unique key, and the concurrent writes of records can conflict with
+    // each other. Each pass reverses the order, so that a chain of freed keys takes few passes.
+    const mayPass = (one: Difference): boolean =>
+      rootsOf(keyStringOf(one.key)).length > 0 && (unwritten.get(one)?.reason ?? "duplicate") === "duplicate";
+    for (let left = [...unwritten.keys()].filter(mayPass), before = 0; before !== unwritten.size;) {
+      before = unwritten.size;
+      for (const difference of left) await writeAll([difference]);
+      left = left.filter((one) => unwritten.has(one) && mayPass(one)).reverse();
+    }
+    return differences.filter((one) => unwritten.has(one)).map((difference) => ({ difference, rejection: unwritten.get(difference) }));
   }
 
   #matches(key: Uint8Array): boolean {
@@ -166,7 +187,7 @@ export class PrefixRestore {
     }
   }
 
-  async #write({ key, archived, modRevision }: Difference, grantedLease: bigint | undefined): Promise<boolean> {
+  async #write({ key, archived, modRevision }: Difference, grantedLease: bigint | undefined): Promise<boolean | Rejection> {
     const isUnchanged = api.Compare.create({ key, target: api.CompareTarget.MOD, result: api.CompareResult.EQUAL, modRevision });
     const write = {
       key: keyStringOf(key),
@@ -174,9 +195,9 @@ export class PrefixRestore {
     };
     try {
       for (let attempt = 1; ; attempt += 1) {
-        const upkeep = await upkeepOf(write, this.#read);
-        if (upkeep === "index-key") return false;
-        const guards = upkeep.guards.map((guard) =>
+        const plan = await planOf(write, this.#read, this.#unpack);
+        if (plan instanceof Rejection) return plan;
+        const guards = plan.guards.map((guard) =>
           api.Compare.create({
             ...rangeOf(guard),
             target: api.CompareTarget.MOD,
@@ -186,7 +207,7 @@ export class PrefixRestore {
         );
         const request = api.TxnRequest.create({
           compare: [isUnchanged, ...guards],
-          success: [...[write, ...upkeep.writes].map(operationOf), ...(archived === undefined ? [] : blocking(key, archived.value))],
+          success: [...[write, ...plan.writes].map(operationOf), ...(archived === undefined ? [] : blocking(key, archived.value))],
         });
         const { succeeded } = await this.#client.call(api.KvService.txn, request, this.#options);
         if (succeeded || guards.length === 0 || attempt === WRITE_ATTEMPTS) return succeeded;

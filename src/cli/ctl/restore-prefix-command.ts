@@ -81,10 +81,18 @@ async function run(call: Call, ctl: Ctl, prefix: Uint8Array): Promise<void> {
     );
   }
   if (!flags.bool("yes")) await confirm(context);
-  const conflicts = await restore.apply(chosen, archived, (done) => options.onProgress(`restored ${done} of ${chosen.length} keys`));
-  for (const { key } of conflicts) context.stdout(`conflict  ${quoted(key)} (it or its lease changed after the comparison)\n`);
-  context.stdout(`Restored ${chosen.length - conflicts.length} of ${chosen.length} keys.\n`);
-  if (conflicts.length > 0)
+  const unwritten = await restore.apply(chosen, archived, (done) => options.onProgress(`restored ${done} of ${chosen.length} keys`));
+  for (const { difference, rejection } of unwritten) {
+    const [outcome, reason] = rejection ? ["rejected", rejection.message] : ["conflict", "it or its lease changed after the comparison"];
+    context.stdout(`${outcome}  ${quoted(difference.key)} (${reason})\n`);
+  }
+  context.stdout(`Restored ${chosen.length - unwritten.length} of ${chosen.length} keys.\n`);
+  if (unwritten.some(({ rejection }) => rejection !== undefined))
+    throw new ExitError(
+      Status.error,
+      "some records were rejected to keep their indexes exact: fix the listed causes, and run the command again",
+    );
+  if (unwritten.length > 0)
     throw new ExitError(Status.error, "some keys changed during the restore, and were left alone: run the command again to compare them");
 }
 

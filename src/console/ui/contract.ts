@@ -88,6 +88,7 @@ export interface ConsoleCalls extends ClusterCalls, JobsCalls, LocksCalls, Stora
   keys: [KeysRequest, KeysResponse];
   search: [SearchRequest, SearchResponse];
   history: [HistoryRequest, HistoryResponse];
+  collection: [CollectionRequest, CollectionResponse];
   deleted: [DeletedRequest, DeletedResponse];
   changes: [ChangesRequest, ChangesResponse];
   compare: [CompareRequest, CompareResponse];
@@ -225,6 +226,15 @@ export interface SearchResponse extends Page {
 }
 
 // -- History --
+
+export interface CollectionRequest {
+  readonly key: Bytes;
+}
+
+export interface CollectionResponse {
+  /** The key is in the folder of records of a collection that has indexes. */
+  readonly isRecord: boolean;
+}
 
 export interface HistoryRequest {
   readonly key: Bytes;

@@ -56,6 +56,8 @@ export const texts = {
   undone: { all: "Undone", part: "Partly undone", none: "Not undone", unknown: "Possibly undone" },
   ownedKey:
     "This key belonged to a lock, an election, a service registration, a worker or a schedule. Only its client can create it again.",
+  recordUnchecked:
+    "The console updates this record's indexes, but cannot check it against your program's schema. Keep the types of its fields, and the fields that make up its ID.",
   indexKey: "This belongs to a collection's indexes, which follow its records. Change the records instead.",
   undoing: "Undoing …",
   notUndone: "Cannot undo: the key has been modified since.",
@@ -240,7 +242,7 @@ export const texts = {
   leftOut: (keys: number) => `Left out ${plural(keys, "key")} of locks, elections, service registrations, schedules and finished jobs.`,
   leftOutIndexes: (keys: number) => `Left out ${plural(keys, "key")} of indexes, which their programs fill again.`,
   skippedRewritten: (keys: number) => `Skipped ${plural(keys, "key")} that had already been restored or rewritten.`,
-  skippedDuplicates: (records: number) => `Skipped ${plural(records, "record")} to keep a unique index right, such as`,
+  skippedForIndexes: (records: number) => `Skipped ${plural(records, "record")} to keep the indexes exact, such as`,
   restoredNewer: (key: ByteText) => `Another client wrote and deleted ${shown(key)} meanwhile. It now has that client's value.`,
   restoredOlder: (key: ByteText) => `${shown(key)} was restored, but may have an older value than its last. Check its history.`,
   moreRaces: (keys: number) => `Check ${count(keys)} more on the Changes page.`,

@@ -1,28 +1,44 @@
 /** The console's writes to a collection, in a real browser: its indexes follow the records. */
 import { describe, expect, it } from "vitest";
 import { Collection } from "../../../src/client/concurrency/index.ts";
-import { json } from "../../../src/client/index.ts";
+import { type Codec, createClient, json } from "../../../src/client/index.ts";
+import { msgpack } from "../../../src/client/msgpack.ts";
 import { eventually } from "../../support/waiting.ts";
 import type { ConsolePage } from "./browser.ts";
+import { signIn } from "./page-steps.ts";
+import { addUser, memberWithConsole } from "./queue-support.ts";
 import { button, deleteFolder, sharedConsole, unlock } from "./shared-console.ts";
+
+interface User {
+  id: string;
+  email: string;
+}
 
 describe("a collection in the console", { timeout: 120_000 }, () => {
   const shared = sharedConsole();
 
+  /** All keys of the collection's indexes, except for their definitions. */
+  async function entriesOf(name: string): Promise<string[]> {
+    const { keys } = await shared.client.keys(`${name}/index/`, { prefix: true });
+    return keys.map(({ key }) => key).filter((key) => !key.endsWith("/definition"));
+  }
+
   /** Has the records u1, u2 and u3, with the addresses 1, 2 and 3. */
-  async function filled(name: string) {
+  async function filled(name: string, codec: Codec<User> = json()) {
     const users = new Collection(shared.client, name, {
-      codec: json<{ id: string; email: string }>(),
+      codec,
       id: ({ id }) => id,
-      indexes: { email: { unique: true, key: ({ email }) => email } },
+      indexes: { email: { unique: true, key: "email" } },
     });
     for (const email of ["1", "2", "3"]) await users.put({ id: `u${email}`, email });
     await users.indexed();
-    /** Also checks that the index has no other entry, which could block a new record. */
+    /** Also checks that the index was exact before the program has read it. */
     const emails = async (): Promise<string[]> => {
+      const before = await entriesOf(name);
       const { records } = await users.page({ index: "email" });
       await users.indexed();
-      expect(await shared.client.count(`${name}/index/email.1.unique/entries/`, { prefix: true })).toBe(records.length);
+      expect(before).toHaveLength(records.length);
+      expect(await entriesOf(name)).toEqual(before);
       return records.map(({ email }) => email);
     };
     return { users, emails };
@@ -45,10 +61,10 @@ describe("a collection in the console", { timeout: 120_000 }, () => {
       await button(page, "Edit").click();
       await page.page.getByRole("textbox", { name: "New value" }).fill('{"id":"u1","email":"9"}');
       await page.press("Control+s");
+      await page.sees("cannot check it against your program's schema");
       await button(page, "Save").click();
-      await button(page, "Write unchecked").click();
       await becomes(key, '{"id":"u1","email":"9"}');
-      for (const one of [key, "edit/owned/u1", "edit/index/email.1.unique/pending/u1"])
+      for (const one of [key, "edit/owned/u1", ...(await entriesOf("edit")).slice(-1)])
         expect((await shared.client.get(one))?.lease).toBe(lease);
       expect(await emails()).toEqual(["2", "3", "9"]);
       await button(page, "Undo u").click();
@@ -128,41 +144,89 @@ describe("a collection in the console", { timeout: 120_000 }, () => {
   });
 
   it.each([
-    ["field", { row: 1, seat: 2, price: 3 }, /may be a duplicate/],
-    ["parts", { row: 2, seat: 3, price: 2 }, /may be a duplicate/],
-    ["both", { row: 3, seat: 2, price: 3 }, /The record b has the same key/],
-  ])("claims a duplicate only if an edited field is clearly part of the key: %s", async (name, edited, expected) => {
+    ["field", { row: 1, seat: 2, price: 3 }, "records/a updated"],
+    ["parts", { row: 2, seat: 3, price: 2 }, "records/a updated"],
+    ["both", { row: 3, seat: 2, price: 3 }, "The record b has the same key"],
+    ["object", { row: {}, seat: 2, price: 3 }, "The index place cannot hold the record: the field row must be"],
+  ])("checks the fields of a compound key, and no others: %s", async (name, edited, expected) => {
     const seats = new Collection(shared.client, name, {
       codec: json<{ id: string; row: number; seat: number; price: number }>(),
       id: ({ id }) => id,
-      indexes: { place: { unique: true, key: ({ row, seat }) => [row, seat] } },
+      indexes: { place: { unique: true, key: ["row", "seat"] } },
     });
     await seats.put({ id: "a", row: 1, seat: 2, price: name === "parts" ? 9 : 1 });
     await seats.put({ id: "b", row: 3, seat: 2, price: 9 });
     await seats.indexed();
     await use(`#/keys/?key=${name}/records/a`, async (page) => {
       await save(page, { id: "a", ...edited });
-      expect(await page.page.getByText(/may be a duplicate|The record . has the same key/).innerText()).toMatch(expected);
+      await page.sees(expected);
+      const record = await seats.get("a");
+      expect(await seats.getBy("place", [record?.row ?? 0, record?.seat ?? 0])).toEqual(record ?? "a record");
+      await seats.indexed();
     });
   });
 
-  it.each(["edit", "creation"])("says that it cannot check the unique key of a new value: %s", async (what) => {
-    const { emails } = await filled(`new-${what}`);
-    await use(`#/keys/?key=new-${what}/records/u1`, async (page) => {
-      // The key function could be `alias ?? email`.
-      if (what === "edit") await save(page, { id: "u1", email: "1", alias: "2" });
-      else {
-        await button(page, "New key").click();
-        await page.page.getByRole("textbox", { name: "Key", exact: true }).fill(`new-${what}/records/u4`);
-        await page.page.getByRole("textbox", { name: "Value" }).fill('{"id":"u4","email":"2"}');
-        await button(page, "Create").click();
-      }
-      await page.sees(/cannot check the unique index email.*DuplicateError/);
-      await button(page, "Do not write").click();
-      await page.sees("Not written");
-      expect(page.calls).not.toContain("call/kv/txn");
-      expect(await emails()).toEqual(["1", "2", "3"]);
+  it("creates a record only with a free unique key", async () => {
+    const { emails } = await filled("new");
+    await use("#/keys/?key=new/records/u1", async (page) => {
+      await button(page, "New key").click();
+      await page.page.getByRole("textbox", { name: "Key", exact: true }).fill("new/records/u4");
+      await page.page.getByRole("textbox", { name: "Value" }).fill('{"id":"u4","email":"2"}');
+      await button(page, "Create").click();
+      await page.sees(/Not written.*The record u2 has the same key/);
+      await page.page.getByRole("textbox", { name: "Value" }).fill('{"id":"u4","email":"4"}');
+      await button(page, "Create").click();
+      await becomes("new/records/u4", '{"id":"u4","email":"4"}');
+      expect(await emails()).toEqual(["1", "2", "3", "4"]);
     });
+  });
+
+  const own: Codec<User> = { encode: (user) => json().encode(user), decode: (stored) => json<User>().decode(stored) };
+  it.each<[string, Codec<User>, RegExp, string[]]>([
+    ["packed", msgpack(), /1 key restored/, ["1", "2", "3"]],
+    ["own", own, /0 keys restored\. Skipped 1 record.*needs a codec of your program/, ["2", "3"]],
+  ])("restores a record only if it can read its format: %s", async (name, codec, expected, left) => {
+    const { users, emails } = await filled(name, codec);
+    await users.delete("u1");
+    await use(`#/keys/${name}/records/?view=bin`, async (page) => {
+      await restoreAll(page);
+      await page.sees(expected);
+      expect(await emails()).toEqual(left);
+    });
+  });
+
+  it("rejects an edit while a unique index is a function of 0.10.0", async () => {
+    await shared.client.put("function/indexes/email.1.unique", "");
+    await shared.client.put("function/records/u1", "{}");
+    await use("#/keys/?key=function/records/u1", async (page) => {
+      await save(page, { id: "u1" });
+      await page.sees(/Not written.*The unique index email is a function/);
+      expect(page.calls).not.toContain("call/kv/txn");
+    });
+  });
+
+  it.each([
+    [true, /Not written.*needs permission to read and write team\//, "1"],
+    [false, /records\/u1 updated/, "2"],
+  ])("lets a role that ends at records/ write only if that is no collection (%s)", async (isCollection, expected, email) => {
+    await using member = await memberWithConsole();
+    const { client } = member;
+    const users = new Collection(client, "team", { codec: json<User>(), id: ({ id }) => id, indexes: { email: { key: "email" } } });
+    if (isCollection) await users.indexed().then(() => users.put({ id: "u1", email: "1" }));
+    else for (const key of ["team/records/u1", "team/indexes/notes"]) await client.put(key, "{}");
+    await addUser(client, "ann", "READWRITE", "team/records/");
+    await addUser(client, "root");
+    await client.auth.enable();
+    const work = async (page: ConsolePage): Promise<void> => {
+      await signIn(page, "ann");
+      await unlock(page);
+      await save(page, { id: "u1", email: "2" });
+      await page.sees(expected);
+      expect(await page.page.getByText("your program's schema").count()).toBe(Number(isCollection));
+    };
+    await shared.use("#/keys/team/records/?key=team/records/u1", work, member);
+    await using root = createClient({ endpoints: member.clientUrls, credentials: { username: "root", password: "pw" } });
+    expect((await root.get("team/records/u1"))?.value).toBe(JSON.stringify({ id: "u1", email }));
   });
 
   it.each(["before", "during"])("skips a record whose unique key is taken %s its restore", async (when) => {
@@ -197,15 +261,14 @@ describe("a collection in the console", { timeout: 120_000 }, () => {
     });
   });
 
-  it("asks before a restore while another record has no entry yet", async () => {
+  it("skips a record whose unique key a program without the index has taken", async () => {
     const { users, emails } = await filled("unlisted");
     await users.delete("u1");
     const withoutIndex = new Collection(shared.client, "unlisted", { codec: json<{ id: string; email: string }>(), id: ({ id }) => id });
     await withoutIndex.put({ id: "u4", email: "1" });
     await use("#/keys/unlisted/records/?view=bin", async (page) => {
       await restoreAll(page);
-      await button(page, "Do not write").click();
-      await page.sees("0 keys restored. Skipped 1 record");
+      await page.sees(/0 keys restored\. Skipped 1 record.*The record u4 has the same key/);
       expect(await emails()).toEqual(["1", "2", "3"]);
     });
   });
@@ -253,7 +316,7 @@ describe("a collection in the console", { timeout: 120_000 }, () => {
     new Collection(shared.client, name, {
       codec: json<{ id: string; tags: string[] }>(),
       id: ({ id }) => id,
-      indexes: (isIndexed ? { tag: { keys: ({ tags }) => tags } } : {}) as { tag: { keys: (post: { tags: string[] }) => string[] } },
+      indexes: (isIndexed ? { tag: { keys: "tags" } } : {}) as { tag: { keys: "tags" } },
     });
 
   async function retag(page: ConsolePage): Promise<void> {
@@ -268,11 +331,11 @@ describe("a collection in the console", { timeout: 120_000 }, () => {
     const posts = tagged("multi");
     await posts.put({ id: "p", tags: ["a", "b"] });
     const tags = async (): Promise<string> => {
-      await posts.page({ index: "tag" });
+      const entries = await entriesOf("multi");
       await posts.indexed();
-      const { keys } = await shared.client.keys("multi/index/tag.1.multi/entries/", { prefix: true });
-      return keys.map(({ key }) => key.split("/")[4]?.[0]).join("");
+      return entries.map((key) => key.split("/")[4]?.[0]).join("");
     };
+    await posts.indexed();
     expect(await tags()).toBe("ab");
     await use("#/keys/multi/?key=multi/records/p", async (page) => {
       await retag(page);
@@ -290,7 +353,7 @@ describe("a collection in the console", { timeout: 120_000 }, () => {
     });
   });
 
-  it("leaves no mark in an index that is dropped during an edit", async () => {
+  it("leaves no entry in an index that is dropped during an edit", async () => {
     const posts = tagged("drop");
     // This record owns no entry, so its guard does not notice the drop.
     await posts.put({ id: "p", tags: [] });

@@ -4,11 +4,13 @@ import * as api from "../../../src/api/index.ts";
 import { runTool } from "../../../src/cli/cobra/command.ts";
 import { ctlTool } from "../../../src/cli/ctl/tool.ts";
 import { Collection, NonRetryableError, openSession, WorkQueue } from "../../../src/client/concurrency/index.ts";
-import { json } from "../../../src/client/index.ts";
+import { type Codec, json } from "../../../src/client/index.ts";
+import { msgpack } from "../../../src/client/msgpack.ts";
 import type { EtcdServer } from "../../../src/embed/start-etcd.ts";
 import { get, put, text } from "../../support/cluster.ts";
 import { eventually } from "../../support/waiting.ts";
 import { recordingIo } from "../cli/ctl/support.ts";
+import { addUser } from "../console/queue-support.ts";
 import { archived, Site } from "./support.ts";
 
 it("restore-prefix brings deleted keys back after a compaction, and touches others only on request", async () => {
@@ -208,7 +210,7 @@ it.each(["app/", "app/users/records/"])("restore-prefix %s keeps a collection's 
   const users = new Collection(member.client.namespace("app/"), "users", {
     codec: json<{ id: string; email: string }>(),
     id: ({ id }) => id,
-    indexes: { email: { unique: true, key: ({ email }) => email } },
+    indexes: { email: { unique: true, key: "email" } },
   });
   for (const id of ["changed", "deleted/records/é"]) await users.put({ id, email: `old ${id}` }, { ttlSeconds: 600 });
   await users.put({ id: "same", email: "same" });
@@ -234,4 +236,68 @@ it.each(["app/", "app/users/records/"])("restore-prefix %s keeps a collection's 
   await member.client.delete("app/", { prefix: true });
   await restore();
   expect(await emails()).toEqual(["old changed", "old deleted/records/é", "same"]);
+});
+
+describe("restore-prefix of records", { timeout: 60_000 }, () => {
+  interface User {
+    id: string;
+    email: string;
+  }
+
+  /** Archives the users a, b and c with the addresses 1, 2 and 3. */
+  async function backedUp(site: Site, codec: Codec<User>) {
+    const member = await site.start("data", { listenClientUrls: ["http://127.0.0.1:0"], bcryptCost: 4 });
+    const users = new Collection(member.client, "users", { codec, id: ({ id }) => id, indexes: { email: { unique: true, key: "email" } } });
+    await users.indexed();
+    await users.putAll(["a", "b", "c"].map((id, at) => ({ id, email: String(at + 1) })));
+    const { revision } = member.server.store;
+    await archived(member);
+    const restore = async (...flags: string[]): Promise<{ status: number; output: string }> => {
+      const { io, stdout } = recordingIo();
+      const words = ["--endpoints", member.clientUrls[0] as string, "--command-timeout", "60s", "restore-prefix", users.prefix];
+      const status = await runTool(ctlTool, [...words, "--from", site.url, "--to-revision", String(revision), "--yes", ...flags], io, io);
+      return { status, output: stdout().toString() };
+    };
+    /** Reads the stored entries, which a read through the collection might first repair. */
+    const entries = async (): Promise<string[]> => {
+      const { keys } = await member.client.keys("users/index/", { prefix: true });
+      return keys.filter(({ key }) => !key.endsWith("/definition")).map(({ key }) => key.replace(/.*entries\/(.).*!/, "$1"));
+    };
+    return { client: member.client, users, restore, entries };
+  }
+  const rejected = (reason: string) => ({ status: 1, output: expect.stringContaining(`rejected  "users/records/a" (${reason}`) });
+
+  it.each<[string, Codec<User>]>([
+    ["JSON", json()],
+    ["MessagePack", msgpack()],
+  ])("rejects a taken unique key, unless the restore itself frees it: %s", async (_, codec) => {
+    await using site = new Site();
+    const { users, restore, entries } = await backedUp(site, codec);
+    await users.delete("a");
+    await users.put({ id: "b", email: "1" });
+    await users.put({ id: "c", email: "2" });
+    await users.put({ id: "d", email: "3" });
+    expect(await restore()).toMatchObject(rejected("the record b has the same key in the unique index email"));
+    expect(await entries()).toEqual(["1b", "2c", "3d"]);
+    expect(await restore("--overwrite", "--delete-new")).toMatchObject({ status: 0, output: expect.stringContaining("Restored 4 of 4") });
+    expect(await entries()).toEqual(["1a", "2b", "3c"]);
+  });
+
+  it("rejects a record in a program's own codec", async () => {
+    await using site = new Site();
+    const { users, restore } = await backedUp(site, { encode: (user) => json().encode(user), decode: (one) => json<User>().decode(one) });
+    await users.delete("a");
+    expect(await restore()).toMatchObject(rejected("the index email needs a codec of your program"));
+    expect(await users.get("a")).toBeUndefined();
+  });
+
+  it("rejects a record whose indexes the user may not read", async () => {
+    await using site = new Site();
+    const { client, users, restore } = await backedUp(site, json());
+    await users.delete("a");
+    for (const name of ["root", "ann"]) await addUser(client, name, "READWRITE", users.prefix);
+    await client.auth.enable();
+    expect(await restore("--user", "ann:pw")).toMatchObject(rejected("the write may change a collection's indexes"));
+    expect(await restore("--user", "root:pw")).toMatchObject({ status: 0, output: expect.stringContaining("Restored 1 of 1") });
+  });
 });

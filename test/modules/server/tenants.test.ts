@@ -138,6 +138,7 @@ const CONSOLE: Readonly<Record<keyof ConsoleCalls, readonly Row[]>> = {
   keys: [[{ prefix: btoa("tenant/"), key: theirs }, { count: 1 }], ...prefixes()],
   search: prefixes({ text: btoa("key") }),
   history: denied({ key: theirs }),
+  collection: denied({ key: theirs }),
   deleted: prefixes(),
   changes: [[{ prefix: btoa("tenant/"), upTo: "2" }, { groups: [{ count: 1 }] }], ...prefixes()],
   compare: prefixes({ base: "1", target: "2" }),

@@ -12,6 +12,7 @@ import { about } from "./about.ts";
 import { access } from "./access.ts";
 import { keys, tree } from "./browse.ts";
 import { activity, changes } from "./changes.ts";
+import { collection } from "./collection.ts";
 import { compare } from "./compare.ts";
 import { ConcurrencyLimiter } from "./concurrency-limiter.ts";
 import type { ConsoleCore, ConsoleHandler, ConsoleParts } from "./console-core.ts";
@@ -39,6 +40,7 @@ const HANDLERS = {
   keys,
   search,
   history,
+  collection,
   deleted,
   changes,
   compare,

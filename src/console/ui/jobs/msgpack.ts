@@ -7,6 +7,11 @@ const CHARACTERS_MAX = 60_000;
 const DEPTH_MAX = 40;
 const CUT = '"…"';
 
+/** Reads a value as the client's codec does. */
+export function unpack(bytes: Uint8Array): unknown {
+  return new Unpackr({ structuredClone: true, useRecords: true }).unpack(bytes);
+}
+
 /** Returns UTF-8, or undefined unless `bytes` is one whole MessagePack value that is not also text. */
 export function msgpackAsJson(bytes: ByteText): ByteText | undefined {
   if (toText(bytes) !== undefined) return undefined;

@@ -3,11 +3,12 @@
  * client's change and keeps the user's input.
  */
 import { useEffect, useLayoutEffect, useMemo, useRef, useState } from "preact/hooks";
-import { type ByteText, fromText, toText } from "../bytes/byte-text.ts";
+import { type ByteText, fromText, toBase64, toText } from "../bytes/byte-text.ts";
 import { draftOf, edited, textOf } from "../bytes/draft.ts";
 import { indented, onOneLine } from "../bytes/json-layout.ts";
 import { jsonProblem, recognise } from "../bytes/values.ts";
 import { confirmed } from "../member/confirmation.ts";
+import { useResponse } from "../member/polling.ts";
 import { guardRoute, past } from "../member/route.ts";
 import { changeKey, createKey, isInDoubt, type Outcome, type StoredKey } from "../member/writes.ts";
 import { Difference } from "../parts/difference.tsx";
@@ -38,6 +39,7 @@ export function Editor({ from, current, close, saved }: EditorProps) {
   const [base, setBase] = useState<StoredKey | undefined>(from);
   const [conflicting, setConflicting] = useState<{ readonly value: StoredKey | undefined } | undefined>(undefined);
   const { run, isBusy, error } = useAction();
+  const inCollection = useResponse("collection", { key: toBase64(from.key) }, { wanted: from.key.includes("/records/") });
   const form = useRef<HTMLFormElement>(null);
   /** The value of a save whose response was lost. The member may have applied it. */
   const inDoubt = useRef<ByteText | undefined>(undefined);
@@ -140,6 +142,7 @@ export function Editor({ from, current, close, saved }: EditorProps) {
         </Secret>
       )}
       {problem !== undefined && <p class="warning">{texts.invalidJson(problem)}</p>}
+      {inCollection.value?.isRecord && <p class="warning">{texts.recordUnchecked}</p>}
       <footer>
         {step === "type" ? (
           <button type="submit" class="main" disabled={isUnchanged}>

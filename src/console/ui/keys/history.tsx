@@ -94,7 +94,7 @@ function Version({ bytes, revision, current, reload }: VersionProps) {
   if (found === undefined) return <ErrorMessage error={error} />;
   const restore = async (): Promise<void> => {
     const { value, lease } = found;
-    const { written } = await (current === undefined ? createKey(bytes, value, lease, revision) : changeKey(current, value, revision));
+    const { written } = await (current === undefined ? createKey(bytes, value, lease) : changeKey(current, value));
     setAttempt({ over: current, written });
     reload();
   };

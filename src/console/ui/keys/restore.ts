@@ -8,14 +8,14 @@ import {
   broughtBack,
   catchUp,
   confirmWithoutLease,
+  FOR_INDEXES,
   isInDoubt,
-  newUniqueCheck,
   putAllIfAbsent,
   putIfAbsent,
   readVersions,
+  registerIndexes,
   revisionBefore,
   type StoredKey,
-  UNIQUE_KEY,
   type Undone,
   undoRule,
 } from "../member/writes.ts";
@@ -31,8 +31,8 @@ export interface Restored {
   readonly ofIndexes: number;
   /** The number of keys whose lease has ended, and that the user did not want without one. */
   readonly expired: number;
-  /** For each record that was skipped for its unique keys, the reason. */
-  readonly duplicates: readonly string[];
+  /** For each record that was skipped to keep the indexes exact, the reason. */
+  readonly rejected: readonly string[];
   /** For each key that another client wrote during its restore, what became of it. */
   readonly races: readonly string[];
   /** Set if a failure has interrupted the restore. The failed request may have restored more keys. */
@@ -41,11 +41,11 @@ export interface Restored {
 
 const RACES_SHOWN = 10;
 
-export function describeRestored({ restored, rewritten, leftOut, ofIndexes, expired, duplicates, races, error }: Restored): string {
+export function describeRestored({ restored, rewritten, leftOut, ofIndexes, expired, rejected, races, error }: Restored): string {
   const raced = [...races.slice(0, RACES_SHOWN), ...(races.length > RACES_SHOWN ? [texts.moreRaces(races.length - RACES_SHOWN)] : [])];
   if (error !== undefined) return [texts.restoreInterrupted(restored), ...raced].join(" ");
   const skipped = [
-    duplicates.length > 0 && `${texts.skippedDuplicates(duplicates.length)} ${duplicates[0]}`,
+    rejected.length > 0 && `${texts.skippedForIndexes(rejected.length)} ${rejected[0]}`,
     leftOut > 0 && texts.leftOut(leftOut),
     ofIndexes > 0 && texts.leftOutIndexes(ofIndexes),
     expired > 0 && texts.skippedExpired(expired),
@@ -119,9 +119,12 @@ function* batches(keys: readonly DeletedKey[]): Generator<readonly DeletedKey[]>
   if (batch.length > 0) yield batch;
 }
 
-/** The message of a put that a unique index rejects. Throws other errors. */
+const lastVersions = (keys: readonly DeletedKey[]): Promise<StoredKey[]> =>
+  readVersions(keys.map(({ last, revision }) => ({ key: last.key, revision: revisionBefore(revision) })));
+
+/** The message of a put that a collection's indexes reject. Throws other errors. */
 function asRejection(error: unknown): string {
-  if (error instanceof CallError && error.reason === UNIQUE_KEY) return error.message;
+  if (error instanceof CallError && error.reason === FOR_INDEXES) return error.message;
   throw error;
 }
 
@@ -134,10 +137,9 @@ export async function restoreData(
   onProgress: (restored: number) => void,
   all?: readonly DeletedKey[],
 ): Promise<Restored> {
-  const { planUndo, targetOf, blockingOf, isIndexKey } = await undoRule();
+  const { planUndo, targetOf, blockingOf, isIndexKey, deletedDefinitions } = await undoRule();
   let [restored, rewritten, ofIndexes] = [0, 0, 0];
-  const [duplicates, races]: [string[], string[]] = [[], []];
-  const check = await newUniqueCheck();
+  const [rejected, races]: [string[], string[]] = [[], []];
   /** Returns the keys whose lease has ended. */
   const write = async (keys: readonly DeletedKey[], keepsLeases: boolean): Promise<DeletedKey[]> => {
     if (keys.length === 0) return [];
@@ -148,14 +150,13 @@ export async function restoreData(
     const unchanged = keys.filter(({ revision }, at) => revision === latest[at]?.revision);
     rewritten += keys.length - unchanged.length;
     for (const batch of batches(unchanged)) {
-      const heldAt = new Map(batch.map(({ revision, last }) => [last.key, revisionBefore(revision)]));
-      const versions = await readVersions([...heldAt].map(([key, revision]) => ({ key, revision })));
+      const versions = await lastVersions(batch);
       const data = versions.filter(({ key, value }) => !isIndexKey(key, value));
       ofIndexes += versions.length - data.length;
       const puts = data.map((version) => {
         const [key, { value }] = [targetOf(toBase64(version.key), version.modRevision), version];
         const lease = keepsLeases ? version.lease : "0";
-        return { version, key, value, lease, heldAt: heldAt.get(toBase64(version.key)), check, blocks: blockingOf(key, value) };
+        return { version, key, value, lease, blocks: blockingOf(key, value) };
       });
       const together = puts.some(({ blocks }) => blocks.length > 0) ? undefined : await putAllIfAbsent(puts);
       const written = new Map<string, { version: StoredKey; target: ByteText; writtenAt: string | undefined }>();
@@ -165,7 +166,7 @@ export async function restoreData(
           together === undefined
             ? await putIfAbsent(one, ...one.blocks).catch(asRejection)
             : ({ written: true, revision: together } as const);
-        if (typeof outcome === "string") duplicates.push(`${shown(one.key)}: ${outcome}`);
+        if (typeof outcome === "string") rejected.push(`${shown(one.key)}: ${outcome}`);
         else if (outcome === undefined) expired.push(...batch.filter(({ last }) => last.key === toBase64(one.version.key)));
         else if (outcome.written) {
           restored += 1;
@@ -179,7 +180,7 @@ export async function restoreData(
         if (one === undefined) continue;
         const { version, writtenAt } = one;
         const isSuspect = writtenAt === undefined || allPuts.get(last.key)?.some((at) => at > BigInt(deletedAt) && at < BigInt(writtenAt));
-        const race = isSuspect ? await catchUp({ ...one, key: version.key, deletedAt, check }) : undefined;
+        const race = isSuspect ? await catchUp({ ...one, key: version.key, deletedAt }) : undefined;
         if (race === undefined) broughtBack(version, writtenAt);
         else races.push(race);
       }
@@ -195,10 +196,11 @@ export async function restoreData(
     leftOut: chosen.length - planned.length,
     ofIndexes,
     expired,
-    duplicates,
+    rejected,
     races,
   });
   try {
+    for (const [root, definitions] of deletedDefinitions(planned)) await registerIndexes(root, await lastVersions(definitions));
     const expired = [...planned.filter(({ leaseGone }) => leaseGone), ...(await write(alive, true))];
     const isWanted = expired.length > 0 && (await confirmWithoutLease(expired.length));
     if (isWanted) await write(expired, false);
@@ -231,7 +233,7 @@ export function undoOfDeletion(prefix: ByteText, revision: string, count: number
     isUncertain ||= isInDoubt(result.error);
     restored += result.restored;
     const missing = count - restored - result.ofIndexes;
-    const rewritten = missing - result.leftOut - result.expired - result.duplicates.length;
+    const rewritten = missing - result.leftOut - result.expired - result.rejected.length;
     // This attempt has seen the fate of every key.
     if (rewritten <= 0) isUncertain = false;
     const details = describeRestored({ ...result, restored, rewritten });

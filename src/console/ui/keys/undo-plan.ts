@@ -1,10 +1,10 @@
 /** Applies the undo rule to deleted keys. It is loaded on demand, and shares no code with the page. */
+import { isIndexKey, rootsOf } from "../../../base/collection-plan.ts";
 import { blockOf, JobFates, jobKeyOf, ownedAs, restoredKey } from "../../../base/undo-rule.ts";
 import type { ByteText } from "../bytes/byte-text.ts";
 import type { DeletedKey } from "../contract.ts";
 
-export { isIndexKey, upkeepOf } from "../../../base/collection-upkeep.ts";
-export { UniqueCheck } from "./unique-check.ts";
+export { isIndexKey, planOf } from "../../../base/collection-plan.ts";
 
 /** The key that is written for a deleted key, which is in base64. */
 export function targetOf(key: string, modRevision: string | undefined): ByteText {
@@ -38,4 +38,19 @@ export function planUndo(chosen: readonly DeletedKey[], all: readonly DeletedKey
   // In this order, a job has its payload before a worker sees it.
   const target = ({ last }: DeletedKey): ByteText => targetOf(last.key, last.modRevision);
   return chosen.filter(isData).sort((a, b) => (target(a) < target(b) ? -1 : 1));
+}
+
+/**
+ * The index definitions that were deleted together with their collection's records, by the
+ * collection's prefix. An index that was dropped before has another revision.
+ */
+export function deletedDefinitions(keys: readonly DeletedKey[]): Map<string, DeletedKey[]> {
+  const deletions = new Set(keys.flatMap(({ last, revision }) => rootsOf(atob(last.key)).map((root) => `${revision} ${root}`)));
+  const definitions = new Map<string, DeletedKey[]>();
+  for (const one of keys) {
+    const [, root, id] = /^(.*\/)index\/([^/]+)\/definition$/s.exec(atob(one.last.key)) ?? [];
+    if (root !== undefined && deletions.has(`${one.revision} ${root}`) && isIndexKey(`${root}indexes/${id}`, ""))
+      definitions.set(root, [...(definitions.get(root) ?? []), one]);
+  }
+  return definitions;
 }

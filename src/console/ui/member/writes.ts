@@ -11,9 +11,8 @@
  */
 
 import { signal } from "@preact/signals";
-import type { Keys, KeyWrite, Upkeep } from "../../../base/collection-upkeep.ts";
-import { type ByteText, fromBase64, rangeEndOf, shown, toBase64 } from "../bytes/byte-text.ts";
-import type { ReadRange, UniqueCheck } from "../keys/unique-check.ts";
+import type { Keys, KeyWrite, Plan, ReadKeys } from "../../../base/collection-plan.ts";
+import { type ByteText, fromBase64, rangeEndOf, toBase64 } from "../bytes/byte-text.ts";
 import { texts } from "../texts.ts";
 import { CallError, call, callV3, NOT_WRITTEN, UNREACHABLE, writeV3 } from "./calls.ts";
 import { confirmed } from "./confirmation.ts";
@@ -86,13 +85,12 @@ export type Outcome =
 const txn = (request: object, range?: KeyRange): Promise<TxnResponse> => writeV3("kv/txn", request, range);
 
 const PERMISSION_DENIED = 7;
-const COMPACTED = 11;
-/** The reason of a put that the check of a collection's unique indexes has rejected. */
-export const UNIQUE_KEY = "unique-key";
+/** The reason of a write that was rejected to keep a collection's indexes exact. */
+export const FOR_INDEXES = "indexes";
 /** Whether the member may have applied the write: no response, a timeout, no leader. */
 export const isInDoubt = (error: unknown): boolean => error instanceof CallError && [UNREACHABLE, 4, 14].includes(error.code);
 /** A backfill can change the keys that a record owns between their read and the write. */
-const UPKEEP_ATTEMPTS = 3;
+const PLAN_ATTEMPTS = 3;
 
 /** The empty key is invalid, so the range of all keys starts at the smallest valid key. */
 function rangeOf({ key, isPrefix }: Keys): object {
@@ -110,22 +108,30 @@ const operationOf = (write: KeyWrite): object =>
         },
       };
 
-const compareOf = (guard: Upkeep["guards"][number]): object => ({
+const compareOf = (guard: Plan["guards"][number]): object => ({
   ...rangeOf(guard),
   target: "MOD",
   result: guard.result,
   mod_revision: String(guard.revision),
 });
 
-const readKeys: ReadRange = async (keys, options) => {
+/** Resolves to undefined if the user's roles do not permit the request. */
+async function ifPermitted<Result>(request: Promise<Result>): Promise<Result | undefined> {
   try {
-    const { header, kvs = [] } = await callV3<RangeResponse>("kv/range", { ...rangeOf(keys), limit: keys.limit, ...options });
-    return { revision: BigInt(header.revision), kvs: kvs.map(stored) };
+    return await request;
   } catch (error) {
-    if (error instanceof CallError && [PERMISSION_DENIED, COMPACTED].includes(error.code)) return undefined;
+    if (error instanceof CallError && error.code === PERMISSION_DENIED) return undefined;
     throw error;
   }
+}
+
+const readKeys: ReadKeys = async (keys) => {
+  const found = await ifPermitted(callV3<RangeResponse>("kv/range", { ...rangeOf(keys), limit: keys.limit }));
+  return found && { revision: BigInt(found.header.revision), kvs: (found.kvs ?? []).map(stored) };
 };
+
+const mayBeRecord = async (key: ByteText): Promise<boolean> =>
+  (await ifPermitted(call("collection", { key: toBase64(key) })))?.isRecord !== false;
 
 /** Only such keys need the code for collections, which is loaded on demand. */
 const mayBeInCollection = ({ key, isPrefix }: Keys): boolean => isPrefix === true || /\/(records|owned|index|indexes)\//.test(key);
@@ -136,33 +142,43 @@ export async function belongsToIndex({ key, value }: StoredKey): Promise<boolean
   return mayBeInCollection({ key }) && (await undoRule()).isIndexKey(key, value);
 }
 
-interface Write extends KeyWrite {
-  /** A revision at which the key had this value. It reveals the unique keys of a record. */
-  readonly heldAt?: string | undefined;
-  /** Shared by the puts of one restore. */
-  readonly check?: UniqueCheck | undefined;
-}
-
-export const newUniqueCheck = async (): Promise<UniqueCheck> => new (await undoRule()).UniqueCheck({ read: readKeys, confirmed, shown });
-
 export const revisionBefore = (revision: string): string => String(BigInt(revision) - 1n);
 
-/** Commits `write`, and keeps the indexes right if it reaches a collection. */
-async function commit(write: Write, compare: readonly object[], more: readonly object[] = []): Promise<TxnResponse> {
-  const { key, value, isPrefix } = write;
+/** @throws CallError if the write cannot keep the indexes of a collection exact */
+async function planFor(write: KeyWrite): Promise<Plan> {
+  if (!mayBeInCollection(write)) return { guards: [], writes: [] };
+  const mayBePacked = write.value !== undefined && !write.value.startsWith("{");
+  const unpack = mayBePacked ? (await import("../jobs/msgpack.ts")).unpack : undefined;
+  const plan = await (await undoRule()).planOf(write, readKeys, unpack, mayBeRecord);
+  if (!("reason" in plan)) return plan;
+  const message = plan.reason === "index-key" ? texts.indexKey : `${plan.message.charAt(0).toUpperCase()}${plan.message.slice(1)}.`;
+  throw new CallError({ code: NOT_WRITTEN, message, reason: FOR_INDEXES });
+}
+
+/** Commits `write`, and keeps the indexes exact if it reaches a collection. */
+async function commit(write: KeyWrite, compare: readonly object[], more: readonly object[] = []): Promise<TxnResponse> {
+  const { key, isPrefix } = write;
   const failure = isPrefix ? [] : [{ request_range: rangeOf(write) }];
-  const check = mayBeInCollection(write) ? (write.check ?? (await newUniqueCheck())) : undefined;
   for (let attempt = 1; ; attempt += 1) {
-    const upkeep = check ? await (await undoRule()).upkeepOf(write, readKeys) : { guards: [], writes: [] };
-    if (upkeep === "index-key") throw new CallError({ code: NOT_WRITTEN, message: texts.indexKey });
-    const approval = value === undefined ? undefined : await check?.approve({ ...write, value });
-    if (typeof approval === "string") throw new CallError({ code: NOT_WRITTEN, message: approval, reason: UNIQUE_KEY });
-    const guards = [...upkeep.guards, ...(approval?.guards ?? [])].map(compareOf);
-    const success = [...[write, ...upkeep.writes].map(operationOf), ...more];
-    const response = await txn({ compare: [...compare, ...guards], success, failure }, isPrefix ? allBelow(key) : oneKey(key));
-    if (response.succeeded) for (const record of approval?.onWritten ?? []) record();
-    if (response.succeeded === true || guards.length === 0 || attempt === UPKEEP_ATTEMPTS) return response;
+    const { guards, writes } = await planFor(write);
+    const success = [...[write, ...writes].map(operationOf), ...more];
+    const request = { compare: [...compare, ...guards.map(compareOf)], success, failure };
+    const response = await txn(request, isPrefix ? allBelow(key) : oneKey(key));
+    if (response.succeeded === true || guards.length === 0 || attempt === PLAN_ATTEMPTS) return response;
   }
+}
+
+/**
+ * Registers the indexes of a deleted collection again, so that they check the restored records. It
+ * writes nothing unless the collection is still empty: only then is an index without entries exact.
+ */
+export async function registerIndexes(root: ByteText, definitions: readonly StoredKey[]): Promise<void> {
+  const isEmpty = (name: string): object => compareOf({ key: root + name, isPrefix: true, result: "LESS", revision: 1n });
+  const puts = definitions.flatMap(({ key, value }) => [
+    { key, value },
+    { key: `${root}indexes/${key.split("/").at(-2)}`, value: "" },
+  ]);
+  await txn({ compare: ["records/", "indexes/", "index/"].map(isEmpty), success: puts.map(operationOf) }, allBelow(root));
 }
 
 /** The expected modification revision of a key. */
@@ -185,7 +201,7 @@ function outcomeOver(current: StoredKey | undefined, { key, value, lease }: KeyW
   return { written: true };
 }
 
-async function guarded(write: Write, guard: Guard, ...operations: object[]): Promise<Outcome> {
+async function guarded(write: KeyWrite, guard: Guard, ...operations: object[]): Promise<Outcome> {
   try {
     const response = await commit(write, [{ key: toBase64(write.key), result: "EQUAL", ...guard }], operations);
     const raw = response.responses?.[0]?.response_range?.kvs?.[0];
@@ -201,11 +217,11 @@ async function guarded(write: Write, guard: Guard, ...operations: object[]): Pro
   }
 }
 
-type NewKey = Pick<StoredKey, "key" | "value" | "lease"> & Pick<Write, "heldAt" | "check">;
+type NewKey = Pick<StoredKey, "key" | "value" | "lease">;
 
 /** Keeps the key's lease, which a plain put would detach. */
-const change = (key: ByteText, value: ByteText, revision: string, heldAt: string | undefined): Promise<Outcome> =>
-  guarded({ key, value, keepsLease: true, heldAt }, unchanged(revision));
+const change = (key: ByteText, value: ByteText, revision: string): Promise<Outcome> =>
+  guarded({ key, value, keepsLease: true }, unchanged(revision));
 
 /** Reads each key at its own revision, in one request. */
 export async function readVersions(versions: readonly { readonly key: string; readonly revision: string }[]): Promise<StoredKey[]> {
@@ -237,7 +253,7 @@ export async function putAllIfAbsent(keys: readonly NewKey[]): Promise<string | 
 }
 
 /** A deleted key that has been written again, as `target`. */
-interface Restore extends Pick<Write, "check"> {
+interface Restore {
   readonly key: ByteText;
   readonly target: ByteText;
   readonly deletedAt: string;
@@ -251,14 +267,13 @@ interface Restore extends Pick<Write, "check"> {
  * would send watchers a deletion that no client has requested. Returns a text for the user unless
  * the restored value is certainly the last.
  */
-export async function catchUp({ key, target, deletedAt, writtenAt, check }: Restore): Promise<string | undefined> {
+export async function catchUp({ key, target, deletedAt, writtenAt }: Restore): Promise<string | undefined> {
   try {
     const deletion = await lastChange(key, writtenAt ?? (await readKey(target))?.modRevision);
     if (deletion === deletedAt) return undefined;
     if (deletion !== undefined && writtenAt !== undefined && key === target) {
-      const heldAt = revisionBefore(deletion);
-      const newer = await readKey(key, heldAt);
-      if (newer && (await guarded({ ...newer, heldAt, check }, unchanged(writtenAt))).written) return texts.restoredNewer(key);
+      const newer = await readKey(key, revisionBefore(deletion));
+      if (newer && (await guarded(newer, unchanged(writtenAt))).written) return texts.restoredNewer(key);
     }
   } catch (error) {
     if (!(error instanceof CallError)) throw error;
@@ -321,16 +336,9 @@ export function broughtBack(version: Pick<StoredKey, "key" | "modRevision">, rev
   for (const entry of done.peek()) if (entry.key === version.key && entry.revision === version.modRevision) entry.revision = revision;
 }
 
-/** `undo` gets the revision to compare, and the last one before the write. */
-function undoable(
-  what: Done["what"],
-  key: ByteText,
-  outcome: Outcome,
-  undo: (revision: string, heldAt: string) => Promise<Undone>,
-): Outcome {
-  if (!outcome.written) return outcome;
-  const { revision } = outcome;
-  did({ what, key, count: 1, revision, undo: (current) => undo(current, revisionBefore(revision ?? current)) });
+/** `undo` gets the revision to compare. */
+function undoable(what: Done["what"], key: ByteText, outcome: Outcome, undo: Done["undo"]): Outcome {
+  if (outcome.written) did({ what, key, count: 1, revision: outcome.revision, undo });
   return outcome;
 }
 
@@ -343,11 +351,10 @@ function undone(outcome: Outcome, version: Pick<StoredKey, "key" | "modRevision"
   return { extent: "all" };
 }
 
-/** With `heldAt`, the value is the key's own from that revision. */
-export async function createKey(key: ByteText, value: ByteText, lease = "0", heldAt?: string): Promise<Outcome> {
+export async function createKey(key: ByteText, value: ByteText, lease = "0"): Promise<Outcome> {
   // History and the editor pass the lease of a deleted key, which may have been a lock.
   if (lease !== "0" && (await undoRule()).isOwned(key, lease)) throw new CallError({ code: NOT_WRITTEN, message: texts.ownedKey });
-  const created = await create({ key, value, lease, heldAt });
+  const created = await create({ key, value, lease });
   return undoable("created", key, created, async (revision) => {
     // A user who may only write the key has no deletion to undo.
     const deletion = created.written && may("READ", oneKey(key)) ? await lastChange(key, created.revision) : undefined;
@@ -355,15 +362,15 @@ export async function createKey(key: ByteText, value: ByteText, lease = "0", hel
   });
 }
 
-export async function changeKey(before: StoredKey, value: ByteText, heldAt?: string): Promise<Outcome> {
+export async function changeKey(before: StoredKey, value: ByteText): Promise<Outcome> {
   const { key } = before;
-  const outcome = await change(key, value, before.modRevision, heldAt);
-  return undoable("changed", key, outcome, async (revision, at) => undone(await change(key, before.value, revision, at), before));
+  const outcome = await change(key, value, before.modRevision);
+  return undoable("changed", key, outcome, async (revision) => undone(await change(key, before.value, revision), before));
 }
 
 export async function deleteKey(before: StoredKey): Promise<Outcome> {
   const { key } = before;
-  return undoable("deleted", key, await guarded({ key }, unchanged(before.modRevision)), async (deletedAt, heldAt) => {
+  return undoable("deleted", key, await guarded({ key }, unchanged(before.modRevision)), async (deletedAt) => {
     const { isOwned, targetOf, blockingOf } = await undoRule();
     if (isOwned(key, before.lease)) return notUndone(texts.ownedKey);
     const last = await lastChange(key);
@@ -372,7 +379,7 @@ export async function deleteKey(before: StoredKey): Promise<Outcome> {
     const target = targetOf(toBase64(key), before.modRevision);
     const outcome =
       last === deletedAt
-        ? await create({ ...before, key: target, heldAt }, ...blockingOf(target, before.value))
+        ? await create({ ...before, key: target }, ...blockingOf(target, before.value))
         : outcomeOver(await readKey(key), before);
     const details = outcome.written ? await catchUp({ key, target, deletedAt, writtenAt: outcome.revision }) : undefined;
     return details === undefined ? undone(outcome, before) : { extent: "part", details };
