@@ -13,69 +13,7 @@
  */
 import { InvalidUseError } from "./errors.ts";
 import { fingerprint, typeName } from "./fingerprint.ts";
-
-type Children<T> = ReadonlyMap<unknown, T>;
-
-/** A value as it was at one time. Later changes of the value do not affect it. */
-export class Snapshot {
-  readonly source: unknown;
-  readonly type: string;
-  /** Undefined if the value is compared as a whole. */
-  readonly children: Children<Snapshot> | undefined;
-  /** How JSON stores an object without children, such as a date. */
-  readonly json: unknown;
-  #print: string | undefined;
-  /** It is part of a cycle, or leads to one. */
-  readonly isCyclic: boolean = false;
-
-  /** @param open the parents, and the objects that lead to a cycle. Each is visited once. */
-  constructor(source: unknown, open = new Set<unknown>()) {
-    this.source = source;
-    this.type = typeof source;
-    if (typeof source !== "object" || source === null) return;
-    this.type = typeName(source);
-    this.isCyclic = open.has(source);
-    const fields = this.isCyclic ? undefined : childrenOf(source);
-    if (fields === undefined) {
-      this.#print = fingerprint(source);
-      if (!ArrayBuffer.isView(source)) this.json = (source as Partial<Date>).toJSON?.();
-      return;
-    }
-    open.add(source);
-    const children = new Map<unknown, Snapshot>();
-    for (const [name, field] of fields) {
-      const child = new Snapshot(field, open);
-      children.set(name, child);
-      this.isCyclic ||= child.isCyclic;
-    }
-    this.children = children;
-    if (!this.isCyclic) open.delete(source);
-  }
-
-  /** A text that is equal for equal content. */
-  get print(): string {
-    if (this.#print !== undefined) return this.#print;
-    if (this.children === undefined) return fingerprint(this.source);
-    const defined = [...this.children].filter(([, child]) => child.source !== undefined);
-    this.#print = `${this.type}(${defined.map(([name, child]) => `${fingerprint(name)}:${child.print}`).sort()})`;
-    return this.#print;
-  }
-}
-
-function childrenOf(value: unknown): Children<unknown> | undefined {
-  const type = typeName(value);
-  // An object as a key is another one after each read.
-  if (type === "Map" && [...(value as Children<unknown>).keys()].every((key) => Object(key) !== key)) return value as Children<unknown>;
-  if (isList(type)) return new Map([...(value as Iterable<unknown>)].entries());
-  if (type !== "Object") return undefined;
-  const { toJSON } = value as { toJSON?: unknown };
-  const shown: unknown = typeof toJSON === "function" ? toJSON.call(value) : value;
-  return typeName(shown) === "Object" ? new Map(Object.entries(shown as object)) : undefined;
-}
-
-function isList(type: string): boolean {
-  return type === "Array" || type === "Set";
-}
+import { type Children, childrenOf, isList, Snapshot } from "./snapshot.ts";
 
 /** A part of the record as it was read, with its stored value. */
 interface Part {

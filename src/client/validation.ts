@@ -11,11 +11,12 @@
 
 import { copyBytes } from "../base/bytes/bytes.ts";
 import { isError } from "../base/is-error.ts";
-import { Snapshot, withChanges } from "./changed-fields.ts";
+import { withChanges } from "./changed-fields.ts";
 import type { Codec } from "./codec.ts";
 import { InvalidUseError, UndecodableError } from "./errors.ts";
 import { fingerprint, isSameData } from "./fingerprint.ts";
 import { type StandardSchema, validated } from "./schema.ts";
+import { laterSnapshot, Snapshot } from "./snapshot.ts";
 
 /** A property of a codec's functions, so that a codec which wraps them is not taken for it. */
 const VALIDATION = Symbol.for("holdfast.schema");
@@ -38,7 +39,7 @@ export interface Written<T> {
 export interface Reading {
   readonly validation: Validation<unknown>;
   readonly stored: Uint8Array;
-  readonly snapshot: Snapshot;
+  readonly snapshot: () => Snapshot;
 }
 
 /** Adds validation to `codec`. A value that would fail to decode is rejected before it is written. */
@@ -70,7 +71,7 @@ export function validationOf<T>(codec: Pick<Codec<T>, "decode">): Validation<T> 
  */
 export function readingOf<T>(codec: Codec<T>, stored: Uint8Array, record: T): Reading | undefined {
   const validation = validationOf(codec);
-  return validation && { validation, stored, snapshot: new Snapshot(record) };
+  return validation && { validation, stored, snapshot: laterSnapshot(record) };
 }
 
 /**
@@ -97,7 +98,7 @@ export function rewrite<T>(codec: Codec<T>, stored: Uint8Array, record: T, chang
   const reading = readingOf(codec, stored, record);
   const value = change(record);
   if (value !== undefined) return written(codec, value, reading);
-  if (new Snapshot(record).print === (reading?.snapshot ?? new Snapshot(codec.decode(copyBytes(stored)))).print) return undefined;
+  if (new Snapshot(record).print === (reading?.snapshot() ?? new Snapshot(codec.decode(copyBytes(stored)))).print) return undefined;
   throw new InvalidUseError("the function has modified the record but returned nothing; return the new record");
 }
 
@@ -119,7 +120,7 @@ function write<T>(validation: Validation<T>, value: unknown, reading?: Reading, 
     if (reading === undefined) return { stored, record };
     // Rounding from milliseconds to seconds turns 20,000 into 20, and that into a stable 0.
     if (!isAsGiven) encodeOutput(reading.validation, read(reading.validation, copyBytes(reading.stored)));
-    const merged = withChanges(reading.snapshot, reading.validation.plain.decode(copyBytes(reading.stored)), value, record);
+    const merged = withChanges(reading.snapshot(), reading.validation.plain.decode(copyBytes(reading.stored)), value, record);
     return { stored: merged === record ? stored : encodeAs(validation, merged, record, keptFieldsError), record };
   } catch (error) {
     if (attempt === ATTEMPTS) throw error;
