@@ -6,7 +6,7 @@ import { InvalidUseError, UndecodableError } from "./errors.ts";
 import { isPlain, typeName } from "./fingerprint.ts";
 import { isStandardSchema, type StandardSchema } from "./schema.ts";
 import { setFormat } from "./stored-format.ts";
-import { withCheck, withSchema } from "./validation.ts";
+import { decodeShared, readsInPlace, withCheck, withSchema } from "./validation.ts";
 
 /**
  * Converts between bytes and `T`. `decode(encode(x))` must equal `x`, and `decode` should throw for
@@ -62,6 +62,8 @@ export const bytes: Codec<Uint8Array> = {
   decode: copyBytes,
 };
 
+readsInPlace.add(utf8.decode).add(bytes.decode);
+
 /**
  * JSON validated with a Standard Schema (zod, valibot and others). Invalid values are rejected on
  * both write and read.
@@ -86,9 +88,8 @@ export function json<T>(check?: ((parsed: unknown) => T) | StandardSchema<unknow
     decode: (encoded) => JSON.parse(utf8.decode(encoded)),
   };
   setFormat(plain, "json");
-  const codec = check === undefined ? (plain as Codec<T>) : withCheck(plain, check);
-  readsInPlace.add(codec);
-  return codec;
+  readsInPlace.add(plain.decode);
+  return check === undefined ? (plain as Codec<T>) : withCheck(plain, check);
 }
 
 function stringify(value: unknown): string | undefined {
@@ -104,7 +105,8 @@ function stringify(value: unknown): string | undefined {
 }
 
 function rejectLoss(given: unknown): void {
-  if (typeof given === "string") return;
+  // A valid date needs no second call of its slow `toJSON`.
+  if (typeof given === "string" || (given?.constructor === Date && !Number.isNaN(Number(given)))) return;
   const toJSON = (given as { toJSON?: unknown } | null | undefined)?.toJSON;
   const value: unknown = typeof toJSON === "function" ? toJSON.call(given) : given;
   if (value === null && given !== null && typeName(given) === "Date") throw new Error("an invalid Date would become null");
@@ -124,18 +126,14 @@ function rejectLoss(given: unknown): void {
   for (const field of fields) rejectLoss(field);
 }
 
-/** Codecs that neither keep nor modify their input, so it need not be copied. */
-const readsInPlace = new WeakSet<object>([utf8, bytes]);
-
 /**
  * Wraps `codec.decode` for shared buffers, and converts every failure to an
  * {@link UndecodableError}.
  */
 export function decoderOf<T>(codec: Codec<T>, what: "key" | "value"): (bytes: Uint8Array) => T {
-  const inPlace = readsInPlace.has(codec);
   return (shared) => {
     try {
-      return codec.decode(inPlace ? shared : copyBytes(shared));
+      return decodeShared(codec, shared);
     } catch (error) {
       throw new UndecodableError(what, { cause: error });
     }

@@ -24,6 +24,9 @@ const VALIDATION = Symbol.for("holdfast.schema");
 /** A transform may derive a field from the clock, which can tick between two validations. */
 const ATTEMPTS = 5;
 
+/** The `decode` functions that neither keep nor modify their input, so it need not be copied. */
+export const readsInPlace = new WeakSet<Codec<unknown>["decode"]>();
+
 interface Validation<T> {
   readonly plain: Codec<unknown>;
   readonly convert: (input: unknown) => T;
@@ -54,7 +57,9 @@ export function withSchema<Output>(codec: Codec<unknown>, schema: StandardSchema
 export function withCheck<Output>(codec: Codec<unknown>, check: (value: unknown) => Output): Codec<Output> {
   const inner = validationOf(codec);
   const validation = { plain: inner?.plain ?? codec, convert: inner ? (value: unknown) => check(inner.convert(value)) : check };
-  return { ...codec, decode: Object.assign((stored: Uint8Array) => read(validation, stored), { [VALIDATION]: validation }) };
+  const decode = (stored: Uint8Array): Output => validation.convert(validation.plain.decode(stored));
+  if (readsInPlace.has(codec.decode)) readsInPlace.add(decode);
+  return { ...codec, decode: Object.assign(decode, { [VALIDATION]: validation }) };
 }
 
 export function withoutSchema(codec: Codec<unknown>): Codec<unknown> {
@@ -84,7 +89,7 @@ export function written<T>(codec: Codec<T>, value: T, reading?: Reading): Writte
     return write(validation, value, reading);
   const stored = codec.encode(value);
   try {
-    return { stored, record: codec.decode(copyBytes(stored)) };
+    return { stored, record: decodeShared(codec, stored) };
   } catch (error) {
     throw new UndecodableError("value", { cause: error });
   }
@@ -98,19 +103,24 @@ export function rewrite<T>(codec: Codec<T>, stored: Uint8Array, record: T, chang
   const reading = readingOf(codec, stored, record);
   const value = change(record);
   if (value !== undefined) return written(codec, value, reading);
-  if (new Snapshot(record).print === (reading?.snapshot() ?? new Snapshot(codec.decode(copyBytes(stored)))).print) return undefined;
+  if (new Snapshot(record).print === (reading?.snapshot() ?? new Snapshot(decodeShared(codec, stored))).print) return undefined;
   throw new InvalidUseError("the function has modified the record but returned nothing; return the new record");
 }
 
+/** Decodes bytes that are still needed afterward. */
+export function decodeShared<T>(codec: Codec<T>, shared: Uint8Array): T {
+  return codec.decode(readsInPlace.has(codec.decode) ? shared : copyBytes(shared));
+}
+
 function read<T>({ plain, convert }: Validation<T>, stored: Uint8Array): T {
-  return convert(plain.decode(stored));
+  return convert(decodeShared(plain, stored));
 }
 
 function write<T>(validation: Validation<T>, value: unknown, reading?: Reading, attempt = 1): Written<T> {
   const given = validation.plain.encode(value);
   let record: T;
   try {
-    record = read(validation, copyBytes(given));
+    record = read(validation, given);
   } catch (error) {
     throw new InvalidUseError(`the value does not match its schema: ${messageOf(error)}`);
   }
@@ -119,8 +129,8 @@ function write<T>(validation: Validation<T>, value: unknown, reading?: Reading, 
     const stored = isAsGiven ? given : encodeOutput(validation, record);
     if (reading === undefined) return { stored, record };
     // Rounding from milliseconds to seconds turns 20,000 into 20, and that into a stable 0.
-    if (!isAsGiven) encodeOutput(reading.validation, read(reading.validation, copyBytes(reading.stored)));
-    const merged = withChanges(reading.snapshot(), reading.validation.plain.decode(copyBytes(reading.stored)), value, record);
+    if (!isAsGiven) encodeOutput(reading.validation, read(reading.validation, reading.stored));
+    const merged = withChanges(reading.snapshot(), decodeShared(reading.validation.plain, reading.stored), value, record);
     return { stored: merged === record ? stored : encodeAs(validation, merged, record, keptFieldsError), record };
   } catch (error) {
     if (attempt === ATTEMPTS) throw error;
@@ -136,7 +146,7 @@ function encodeOutput<T>(validation: Validation<T>, output: T): Uint8Array {
 function encodeAs<T>(validation: Validation<T>, form: unknown, output: T, failure: (problem: string) => Error): Uint8Array {
   try {
     const stored = validation.plain.encode(form);
-    if (isSame(read(validation, copyBytes(stored)), output)) return stored;
+    if (isSame(read(validation, stored), output)) return stored;
   } catch (error) {
     throw failure(`a read would fail (${messageOf(error)})`);
   }

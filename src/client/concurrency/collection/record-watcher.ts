@@ -9,6 +9,7 @@
  *    removed either value, the watch fails.
  */
 import { addAbortListener, removeAbortListener } from "../../../base/async/abort-listeners.ts";
+import { utf8Text } from "../../../base/bytes/bytes.ts";
 import { canceledError, InvalidUseError } from "../../errors.ts";
 import { warnOnce } from "../../warning.ts";
 import { endOf, partsIn } from "./layout.ts";
@@ -32,6 +33,8 @@ export class RecordWatcher<T> implements AsyncIterableIterator<RecordBatch<T>, u
   readonly ready: Promise<number>;
   readonly #stored: Stored<T>;
   readonly #selection: Selection<T>;
+  /** Every selected entry begins with it. That excludes most entries faster than the range does. */
+  readonly #stem: string;
   readonly #options: RecordWatchOptions;
   readonly #batches = this.#read();
   readonly #closing = new AbortController();
@@ -52,6 +55,7 @@ export class RecordWatcher<T> implements AsyncIterableIterator<RecordBatch<T>, u
   constructor(stored: Stored<T>, selection: Selection<T>, options: RecordWatchOptions) {
     this.#stored = stored;
     this.#selection = selection;
+    this.#stem = utf8Text(selection.range.stem);
     this.#options = { ...options };
     if (options.signal?.aborted === true) this.#onAbort();
     else addAbortListener(options.signal, this.#onAbort);
@@ -142,7 +146,7 @@ export class RecordWatcher<T> implements AsyncIterableIterator<RecordBatch<T>, u
       known = values.map((value) => (value === undefined ? [] : this.#stored.entriesOf(index, id, value)));
       entries.set(index, known);
     }
-    return known[at]?.some((entry) => range.has(entry)) ? values[at] : undefined;
+    return known[at]?.some((entry) => entry.startsWith(this.#stem) && range.has(entry)) ? values[at] : undefined;
   }
 
   async *#read(): AsyncGenerator<RecordBatch<T>, undefined> {
