@@ -7,6 +7,7 @@
 export const STRING_END = "$";
 /** The escape character and all below it, which include the markers. */
 const ESCAPED = /[\0-%]/g;
+const UNUSUAL = /[\0-%\ud800-\udfff]/;
 const DIGITS_MAX = 26;
 /** A time without an offset is left out, because it depends on the reader's time zone. */
 const ISO_TIME = /^(\d{4}-\d\d-\d\d)(?:(T\d\d:\d\d)(?:(:\d\d)(?:\.(\d+))?)?(Z|[+-]\d\d:\d\d)(?:\[[^\]]+\])*)?$/;
@@ -17,6 +18,7 @@ export class KeyPartError extends Error {}
 /** Undefined if no part has the value's type. @throws KeyPartError if it is out of range */
 export function encodePart(part: unknown): string | undefined {
   if (typeof part === "string") {
+    if (!UNUSUAL.test(part)) return part;
     // UTF-8 cannot hold a lone surrogate, so two such strings could share a key.
     if (/\p{Surrogate}/u.test(part)) return undefined;
     return part.replace(ESCAPED, (one) => `%${one.charCodeAt(0).toString(16).padStart(2, "0").toUpperCase()}`);

@@ -118,16 +118,14 @@ export class StoredIndex extends IndexKeys {
     for (const { names, constants } of this.conditions) if (!constants.includes(valueAt(value, names) ?? null)) return [];
     const fields = this.parts.map(({ names }) => valueAt(value, names));
     if (fields.includes(undefined)) return [];
-    if (this.definition.multi && fields.filter(Array.isArray).length > 1) throw new KeyPartError("only one of its fields may be a list");
-    let keys = [""];
-    for (const [at, field] of fields.entries()) {
-      const items: unknown[] = this.definition.multi && Array.isArray(field) ? field : [field];
-      const parts = items.map((item) => this.#encode(at, item));
-      keys = parts.length === 1 ? keys.map((key) => key + parts[0]) : [...new Set(parts)].map((part) => keys[0] + part);
-      if (keys.length === 0) return [];
-    }
-    if (keys.length > ENTRIES_MAX) throw new KeyPartError(tooManyKeys(keys.length));
-    return keys.map((key) => key + END_OF_PARTS);
+    const keyOf = (parts: readonly unknown[]): string =>
+      parts.reduce<string>((key, part, at) => key + this.#encode(at, part), "") + END_OF_PARTS;
+    const listAt = this.definition.multi ? fields.findIndex(Array.isArray) : -1;
+    if (listAt < 0) return [keyOf(fields)];
+    if (fields.slice(listAt + 1).some(Array.isArray)) throw new KeyPartError("only one of its fields may be a list");
+    const keys = new Set((fields[listAt] as unknown[]).map((item) => keyOf(fields.map((field, at) => (at === listAt ? item : field)))));
+    if (keys.size > ENTRIES_MAX) throw new KeyPartError(tooManyKeys(keys.size));
+    return [...keys];
   }
 
   #encode(at: number, field: unknown): string {

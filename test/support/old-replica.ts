@@ -11,10 +11,10 @@ import { bytes, type EtcdClient, keyPath } from "../../src/client/index.ts";
 export class OldReplica<T extends { readonly id: number }> {
   readonly #client: RecordClient;
   readonly #name: string;
-  readonly #unique: (keyof T & string) | undefined;
+  readonly #unique: string | undefined;
 
   /** It declares a unique index with the name of the field `unique`. */
-  constructor(client: EtcdClient, name: string, unique?: keyof T & string) {
+  constructor(client: EtcdClient, name: string, unique?: string) {
     this.#client = client.withValues(bytes);
     this.#name = name;
     this.#unique = unique;
@@ -33,20 +33,22 @@ export class OldReplica<T extends { readonly id: number }> {
   }
 
   async #write(id: number, change: (record: T | undefined) => T | undefined): Promise<void> {
-    const [root, path, unique] = [`${this.#name}/`, keyPath(id), this.#unique];
+    const [root, path] = [`${this.#name}/`, keyPath(id)];
+    const unique: string | undefined = this.#unique;
     const write = async (scope: StmScope): Promise<void> => {
       const read = async (key: string) => JSON.parse(utf8Text((await scope.read(root + key)).stored ?? utf8Bytes("null"))) ?? undefined;
       const indexes = (await scope.keys(`${root}indexes/`)).map((key) => key.slice(`${root}indexes/`.length));
       const before: T | undefined = await read(`records/${path}`);
       const owned: string[] = (await read(`owned/${path}`))?.keys ?? [];
-      const record = change(before);
+      const record: T | undefined = change(before);
       if (record === undefined) return;
-      const isClaim = unique !== undefined && (record[unique] ?? null) !== null && record[unique] !== before?.[unique];
+      const [held, wanted] = [before, record].map((one) => Reflect.get(one ?? {}, unique ?? "") ?? null);
+      const isClaim = unique !== undefined && wanted !== null && wanted !== held;
       if (unique !== undefined && !indexes.includes(`${unique}.1.unique`)) {
         await this.register();
         throw scope.attempt.restart();
       }
-      if (isClaim) await this.#claim(scope, unique, record);
+      if (isClaim) await this.#claim(scope, unique, wanted);
       const keys = indexes.map((index) => `${index}/pending/${path}`);
       const keepsMarks = !isClaim && before !== undefined && !(await scope.read(`${root}records/${path}`)).lifetime.lease;
       for (const key of owned) if (!keys.includes(key)) scope.delete(`${root}index/${key}`);
@@ -58,10 +60,10 @@ export class OldReplica<T extends { readonly id: number }> {
   }
 
   /** It scans the records instead of keeping entries, but has the release's conditions. */
-  async #claim(scope: StmScope, field: keyof T & string, record: T): Promise<void> {
+  async #claim(scope: StmScope, field: string, key: unknown): Promise<void> {
     const name = this.#name;
     const { kvs, revision } = await scope.attempt.pinned((at) => this.#client.range(`${name}/records/`, { ...at, prefix: true }));
-    if (kvs.some(({ value }) => JSON.parse(utf8Text(value))[field] === record[field]))
+    if (kvs.some(({ value }) => JSON.parse(utf8Text(value))[field] === key))
       throw new DuplicateError({ collection: name, index: field, duplicates: [] });
     const [guard, marks] = [`${name}/unique/${field}/guard`, `${name}/index/${field}.1.unique/pending`];
     if ((await scope.read(guard)).stored === undefined) scope.requireNoPuts(`${marks}/`, `${marks}0`, revision);

@@ -15,6 +15,7 @@ export type {
   IndexDefinitions,
   IndexKey,
   KeyParts,
+  KeysByIndex,
   MultiKeyIndexDefinition,
   RecordBatch,
   RecordChange,

@@ -351,6 +351,14 @@ describe("a collection", { timeout: 60_000 }, () => {
     await expect(bookings.touch(1, undefined as never)).rejects.toMatchObject(invalidUse("ttlSeconds"));
   });
 
+  it("removes the TTL of a record and its entries with keepLease: false, as the manual says", async () => {
+    const { client, bookings } = await filled();
+    await bookings.put(booking(1), { ttlSeconds: 1000 });
+    await bookings.update(1, (one) => one, { keepLease: false });
+    const { kvs } = await client.range("bookings/", { prefix: true });
+    expect(kvs.filter(({ key }) => key.endsWith(keyPath(1))).map(({ lease }) => lease)).toEqual([0n, 0n, 0n]);
+  });
+
   it("iterates over each record once, although it moves and the history is compacted", async () => {
     const { client, bookings } = await filled();
     await bookings.putAll(many(250));

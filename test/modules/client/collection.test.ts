@@ -49,7 +49,7 @@ describe("a collection", { timeout: 60_000 }, () => {
     ];
     expect(await stored()).toEqual([...fixed, ...own].sort());
     expect([await oldUsers(client).delete(7), await users.delete(7), await stored()]).toEqual([true, false, fixed]);
-    expectTypeOf(users.getBy).parameter(0).toEqualTypeOf<"email">();
+    expectTypeOf<Parameters<typeof users.getBy>[0]>().toEqualTypeOf<"email">();
     expectTypeOf(users.get).parameter(0).toEqualTypeOf<number>();
   });
 

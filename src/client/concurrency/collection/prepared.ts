@@ -48,20 +48,21 @@ export function cannotHold<T>({ name }: Layout<T>, index: Index, problem: string
 
 /** Why the keys of the stored value are not those that a program which sees `record` expects. */
 export function misfitOf(index: Index, record: unknown, parsed: unknown): string | undefined {
-  for (const { names, isTime } of [...index.parts, ...index.conditions]) {
-    const [seen, stored] = [valueAt(record, names), valueAt(parsed, names)];
-    if (seen === stored || seen === undefined) continue;
-    const [path, items, texts] = [names.join("."), [seen].flat(), [stored].flat()];
-    if (stored === undefined && items.length > 0)
-      return `the field ${path} is not stored; store a schema's default with updateAll({}, (record) => record), and a getter as a field`;
-    if (!isTime && items.some((item, at) => typeof texts[at] !== "object" && isUnsorted(item, texts[at])))
-      return `the stored text of the field ${path} does not sort by time; write its path as { time: "${path}" }`;
-  }
+  for (const fields of [index.parts, index.conditions])
+    for (const { names, isTime } of fields) {
+      const [seen, stored] = [valueAt(record, names), valueAt(parsed, names)];
+      if (seen === stored || seen === undefined || (Array.isArray(seen) && seen.length === 0)) continue;
+      if (stored === undefined)
+        return `the field ${names.join(".")} is not stored; store a default with updateAll({}, (record) => record), and a getter as a field`;
+      if (!isTime && isUnsorted(seen, stored))
+        return `the stored field does not sort by time; write its path as { time: "${names.join(".")}" }`;
+    }
   return undefined;
 }
 
 function isUnsorted(part: unknown, stored: unknown): boolean {
-  if (typeof part !== "object") return false;
+  if (Array.isArray(part)) return Array.isArray(stored) && part.some((item, at) => isUnsorted(item, stored[at] ?? item));
+  if (typeof part !== "object" || typeof stored === "object") return false;
   if (typeName(part) !== "Date") return UNSORTED.has(typeName(part));
   return typeof stored !== "string" || stored.length !== DATE_LENGTH || !stored.endsWith("Z");
 }

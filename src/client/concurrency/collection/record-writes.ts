@@ -192,8 +192,8 @@ export class RecordWrites<T> {
     const hasSameLease =
       (lifetime.ttlSeconds ?? current.lifetime.ttlSeconds) === undefined && leaseId(lifetime.lease) === leaseId(current.lifetime.lease);
     this.scope.put(layout.records + id, stored, lifetime);
-    // A claim rewrites its marks, so that it conflicts with a claim by 0.10.0.
-    const kept = hasSameLease && current.stored ? current.owned.filter((key) => claims.length === 0 || !marks.includes(key)) : [];
+    // Marks are always rewritten, so that the write conflicts with a claim by 0.10.0.
+    const kept = hasSameLease && current.stored ? current.owned.filter((key) => !marks.includes(key)) : [];
     this.#own(id, { owned: current.owned, lifetime }, [...keys, ...marks], kept);
     return current.stored !== undefined;
   }

@@ -91,9 +91,9 @@ export class Stored<T> {
   }
 
   /** Undefined if the schema rejects the value. */
-  decodable(stored: Uint8Array): T | undefined {
+  decodable(stored: Uint8Array, parsed?: unknown): T | undefined {
     try {
-      return this.#convert(this.#parse(stored));
+      return this.#convert(parsed ?? this.#parse(stored));
     } catch {
       return undefined;
     }

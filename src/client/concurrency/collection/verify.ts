@@ -94,7 +94,10 @@ async function comparePage<T>(stored: Stored<T>, after: string, options: ReadOpt
   let count = 0;
   for (const [at, id] of ids.entries()) {
     const value = records.get(id)?.value;
-    const [parsed, record] = value === undefined ? [] : [stored.parse(value), stored.decodable(value)];
+    let parsed = value && stored.parse(value);
+    const record = value && stored.decodable(value, parsed);
+    // Its check may have added defaults in place.
+    if (value !== undefined && record === parsed) parsed = stored.parse(value);
     for (const index of layout.indexes) {
       const keys = owned[at] ?? [];
       const entries = keys.filter((key) => key.startsWith(index.entries));
