@@ -14,8 +14,16 @@ export const EXCEPTIONS: readonly Exception[] = [
     failures: ["modules/embed/loading.test.ts:31", "modules/client/portable.test.ts:43", "modules/client/portable.test.ts:55"],
   },
   {
-    reason: "The test counts a collection's internal keys, which now include `unique/<name>/completed`.",
-    failures: ["modules/client/collection.test.ts:42", "modules/client/collection.test.ts:191", "modules/client/collection.test.ts:203"],
+    reason: "The changelog lists it: an index has paths instead of a function.",
+    failures: [
+      "modules/client/collection.test.ts: has a function, but needs the paths",
+      "modules/client/collection.test.ts:242",
+      "suites/examples/flags.test.ts:48",
+      "docs/guide.test.ts: is not assignable to type 'PartsOf<",
+      "docs/guide.test.ts: has a function, but needs the paths",
+      // The example that fails leaves its member running.
+      "docs/guide.test.ts:213",
+    ],
   },
   {
     reason: "The changelog lists it: `delete` accepts a key that ends in a slash, unless keys are stored below it.",

@@ -1929,12 +1929,9 @@ export interface BarrierMembers {
   readonly wait: (options?: WaitOptions) => Promise<void>;
 }
 export type KeyParts = KeyPart | readonly [KeyPart] | readonly KeyPart[];
-export interface IndexDefinition<T> {
-  readonly key: (record: T) => KeyParts | undefined | null;
-  readonly unique?: boolean | undefined;
-  readonly version?: number | undefined;
-}
-export type IndexDefinitions<T> = Readonly<Record<string, IndexDefinition<T>>>;
+// The changelog lists it: an index has paths instead of a function, and no `version`.
+export type IndexDefinition<T> = Pick<concurrency.IndexDefinition<T>, "key" | "unique">;
+export type IndexDefinitions<T> = concurrency.IndexDefinitions<T>;
 export interface CollectionOptions<T, Id, Indexes> {
   readonly schema?: StandardSchema<unknown, T> | undefined;
   readonly codec?: Codec<T> | undefined;
@@ -1957,11 +1954,6 @@ export interface Transaction<V = string, K = string> {
   readonly do: (...ops: readonly Op<never, never>[]) => void;
 }
 export type AnyTransaction = Pick<Transaction, "do">;
-export type IndexKey<Index> = Index extends {
-  key(record: never): infer Key;
-}
-  ? NonNullable<Key>
-  : never;
 export type UniqueIndex<Indexes> = {
   [Name in keyof Indexes]: Indexes[Name] extends {
     readonly unique: true;
@@ -1972,7 +1964,7 @@ export type UniqueIndex<Indexes> = {
   string;
 export interface CollectionTransaction<T, Id, Indexes> {
   readonly get: (id: Id) => Promise<T | undefined>;
-  readonly getBy: <Name extends UniqueIndex<Indexes>>(index: Name, key: IndexKey<Indexes[Name]>) => Promise<T | undefined>;
+  readonly getBy: <Name extends UniqueIndex<Indexes>>(index: Name, key: concurrency.IndexKey<T, Indexes[Name]>) => Promise<T | undefined>;
   readonly put: (record: T, options?: WriteOptions) => Promise<void>;
   readonly update: (id: Id, change: (record: T) => T, options?: WriteOptions) => Promise<T | undefined>;
   readonly delete: (id: Id) => Promise<boolean>;
@@ -2010,7 +2002,7 @@ export interface CollectionMembers<T, Id extends KeyParts = KeyParts, Indexes ex
   readonly get: (id: Id, options?: WaitOptions) => Promise<T | undefined>;
   readonly getBy: <Name extends UniqueIndex<Indexes>>(
     name: Name,
-    key: IndexKey<Indexes[Name]>,
+    key: concurrency.IndexKey<T, Indexes[Name]>,
     options?: WaitOptions,
   ) => Promise<T | undefined>;
   readonly page: (options?: RecordPageOptions<keyof Indexes & string>) => Promise<RecordPage<T>>;
