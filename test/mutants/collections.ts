@@ -4,19 +4,40 @@ const FOLDER = "src/client/concurrency/collection";
 
 export const COLLECTION_MUTANTS: readonly Mutant[] = [
   {
-    name: "old-program-marks-nothing",
+    name: "program-keeps-only-its-own-indexes",
     breaks: "an index has the records that a program without it writes",
-    edits: [{ file: `${FOLDER}/record-writes.ts`, from: "const pending = unknown.map(", to: "const pending = unknown.slice(0, 0).map(" }],
+    edits: [
+      {
+        file: `${FOLDER}/record-writes.ts`,
+        from: "(index) => index instanceof StoredIndex)",
+        to: "(index) => stored.layout.indexes.includes(index))",
+      },
+    ],
+  },
+  {
+    name: "program-marks-nothing-for-0-10",
+    breaks: "a replica of 0.10.0 cannot take a unique key concurrently with a newer one",
+    edits: [{ file: `${FOLDER}/record-writes.ts`, from: "[...keys, ...marks]", to: "keys" }],
+  },
+  {
+    name: "page-drops-an-undecodable-record",
+    breaks: "a page reports the selected records that its schema rejects",
+    edits: [{ file: `${FOLDER}/selection.ts`, from: "parsed === undefined && ids.indexOf(id) < at", to: "true" }],
+  },
+  {
+    name: "descending-record-is-at-its-least-key",
+    breaks: "a descending selection orders a record by its greatest key",
+    edits: [{ file: `${FOLDER}/key-range.ts`, from: ".sort((a, b) => this.compare(a, b))", to: ".sort(compareKeys)" }],
   },
   {
     name: "read-ignores-pending-records",
-    breaks: "a page is complete while a program without its index writes",
+    breaks: "a page is complete while a replica of 0.10.0 writes",
     edits: [{ file: `${FOLDER}/selection.ts`, from: "if (added.length > 0) {", to: "if (false) {" }],
   },
   {
     name: "read-passes-the-backfill",
     breaks: "a read of an index waits for its backfill",
-    edits: [{ file: `${FOLDER}/stored.ts`, from: " || keys[0]?.key === index.pending", to: "" }],
+    edits: [{ file: `${FOLDER}/pending-marks.ts`, from: " || kvs[0]?.key === index.pending", to: "" }],
   },
   {
     name: "concurrent-puts-of-a-transaction-overlap",
@@ -26,14 +47,14 @@ export const COLLECTION_MUTANTS: readonly Mutant[] = [
   {
     name: "read-trusts-a-stale-entry",
     breaks: "a read by index returns only records that match it",
-    edits: [{ file: `${FOLDER}/selection.ts`, from: "if (differing.length === 0)", to: "if (true)" }],
+    edits: [{ file: `${FOLDER}/selection.ts`, from: "parsed === undefined ? [text]", to: "true ? [text]" }],
   },
   {
     name: "bound-has-any-type",
     breaks: "a bound of another type than the index's deletes nothing",
     edits: [
       { file: `${FOLDER}/key-range.ts`, from: "utf8Bytes(lower ?? first)", to: "utf8Bytes(lower ?? stem)" },
-      { file: `${FOLDER}/key-range.ts`, from: "return this.isWhole || (", to: "return true || (" },
+      { file: `${FOLDER}/key-range.ts`, from: "if (this.#isProvenBy(found))", to: "if (true)" },
     ],
   },
   {
@@ -48,13 +69,13 @@ export const COLLECTION_MUTANTS: readonly Mutant[] = [
   },
   {
     name: "claim-ignores-pending-records",
-    breaks: "a unique index rejects a key that a program without it has written",
+    breaks: "a unique index rejects a key that a replica of 0.10.0 has written",
     edits: [{ file: `${FOLDER}/unique-keys.ts`, from: "if (ids !== undefined && ids.length > 0) {", to: "if (false) {" }],
   },
   {
     name: "versions-claim-a-key-together",
-    breaks: "two versions of a unique index cannot take the same key concurrently",
-    edits: [{ file: `${FOLDER}/unique-keys.ts`, from: "await this.#excludeRivals(index, state);", to: "" }],
+    breaks: "two releases cannot take the same key concurrently",
+    edits: [{ file: `${FOLDER}/unique-keys.ts`, from: "await excludeRivals(this.#stored, scope, index, marks);", to: "" }],
   },
   {
     name: "collections-share-a-lease",
@@ -73,13 +94,13 @@ export const COLLECTION_MUTANTS: readonly Mutant[] = [
   },
   {
     name: "range-misses-a-pending-phantom",
-    breaks: "a transaction fails if a program without the index writes into its range",
-    edits: [{ file: `${FOLDER}/unlisted.ts`, from: "this.#scope.requireNoPuts(index.pending, endOf(index.skipped), revision);", to: "" }],
+    breaks: "a transaction fails if a replica of 0.10.0 writes into its range",
+    edits: [{ file: `${FOLDER}/pending-marks.ts`, from: "if (ids !== undefined) requireNoNewMarks(scope, index, revision);", to: "" }],
   },
   {
     name: "live-list-keeps-a-record",
     breaks: "a watch reports the records that leave its selection",
-    edits: [{ file: `${FOLDER}/record-watcher.ts`, from: "return before === undefined ? undefined", to: "return true ? undefined" }],
+    edits: [{ file: `${FOLDER}/record-watcher.ts`, from: 'else if (before && "record" in before)', to: "else if (false)" }],
   },
   {
     name: "count-repeats-a-record",
@@ -87,8 +108,8 @@ export const COLLECTION_MUTANTS: readonly Mutant[] = [
     edits: [{ file: `${FOLDER}/selection.ts`, from: "if (sameKey === count)", to: "if (true)" }],
   },
   {
-    name: "console-marks-nothing",
+    name: "console-writes-no-entries",
     breaks: "an index has the records that the console edits or restores",
-    edits: [{ file: "src/base/collection-upkeep.ts", from: "write.value === undefined ? [] : indexes", to: "[]" }],
+    edits: [{ file: "src/base/collection-plan.ts", from: "keys.push(...sames.map((same) => same + id));", to: "" }],
   },
 ];
