@@ -1,6 +1,6 @@
 /** Reads a collection's stored records, outside of transactions. */
 import { isRpcError, KvService } from "../../../api/index.ts";
-import { copyBytes, keyStringOf, utf8Bytes, utf8Text } from "../../../base/bytes/bytes.ts";
+import { keyStringOf, utf8Bytes, utf8Text } from "../../../base/bytes/bytes.ts";
 import { EtcdError } from "../../../base/errors.ts";
 import { IndexKeys, StoredIndex } from "../../../base/stored-index.ts";
 import type { Codec } from "../../codec.ts";
@@ -10,7 +10,7 @@ import { typeName } from "../../fingerprint.ts";
 import { readMany } from "../../many-keys.ts";
 import { rangeRequest } from "../../requests.ts";
 import { headerOf } from "../../results.ts";
-import { validationOf, withoutSchema } from "../../validation.ts";
+import { decodeShared, validationOf, withoutSchema } from "../../validation.ts";
 import { warnOnce } from "../../warning.ts";
 import type { RecordClient } from "../records.ts";
 import { exactPathOf } from "./key-range.ts";
@@ -77,7 +77,7 @@ export class Stored<T> {
   }
 
   #parse(stored: Uint8Array): unknown {
-    return this.#plain.decode(this.layout.format === "json" ? stored : copyBytes(stored));
+    return decodeShared(this.#plain, stored);
   }
 
   /** The schema may modify `parsed`. @throws UndecodableError with the record's key */
