@@ -41,7 +41,7 @@ export const COLLECTION_MUTANTS: readonly Mutant[] = [
   },
   {
     name: "concurrent-puts-of-a-transaction-overlap",
-    breaks: "two puts of one transaction cannot take the same unique key",
+    breaks: "the concurrent puts of one transaction see each other",
     edits: [{ file: "src/client/concurrency/stm-scope.ts", from: "lastCalls.set(this.attempt, result);", to: "" }],
   },
   {

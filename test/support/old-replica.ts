@@ -1,6 +1,7 @@
 /**
- * Writes a collection of JSON records as a replica of 0.10.0 does: it leaves a mark in each registered
- * index. It stands in for that release where its build is missing. `test/released` uses the build.
+ * Writes a collection of JSON records as a replica of 0.10.0 does: it leaves a mark in each
+ * registered index. It stands in for that release where its build is missing. `test/released` uses
+ * the build.
  */
 import { EMPTY_BYTES, utf8Bytes, utf8Text } from "../../src/base/bytes/bytes.ts";
 import { DuplicateError, stm } from "../../src/client/concurrency/index.ts";

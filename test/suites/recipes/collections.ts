@@ -229,6 +229,13 @@ async function program(run: RecipeRun, collection: string, seen: Seen[], counts:
       check(!result?.count, `a wrong selection has deleted records: ${JSON.stringify(wrong)}`);
     };
     const put = (): Promise<void> => items.put(anyInput(run, isChecked, rejected), { ttlSeconds: pick(run, [undefined, undefined, 3]) });
+    const putTwo = async (tx: Transaction): Promise<void> => {
+      // After a first read, the requests of concurrent calls would run in step.
+      await tx.get(`${collection}/unused`);
+      const { id, name, aliases } = anyInput(run, isChecked, rejected);
+      const shared = pick(run, [{}, { id }, { name, aliases }]);
+      await Promise.all([0, 1].map(() => items.in(tx).put({ ...anyInput(run, isChecked, rejected), ...shared })));
+    };
     const update = async (id = random.below(IDS)): Promise<void> => {
       const updating = items.update(id, (item) => ({ ...item, ...anyFields(run, isChecked, rejected) }));
       await updating.catch((error) => check(undecodableIn(error) === id, `an update of ${id} has failed with ${error}`));
@@ -253,7 +260,7 @@ async function program(run: RecipeRun, collection: string, seen: Seen[], counts:
         () => Promise.all([put(), put(), put()].map(unlessFinding)),
         update,
         () => items.delete(random.below(IDS)),
-        () => stm(client, (tx) => Promise.all([0, 1].map(() => items.in(tx).put(anyInput(run, isChecked, rejected))))),
+        () => stm(client, putTwo),
         pick(run, rare),
         pick(run, rare),
       ])(),
