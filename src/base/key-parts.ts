@@ -65,8 +65,8 @@ export function encodeTime(time: unknown): string | undefined {
 }
 
 /**
- * Days since 1970. Month 13 is the next January. `Date` is not used for texts, because engines differ
- * in the invalid ones that they accept, and all writers must agree.
+ * Days since 1970. Month 13 is the next January. `Date` is not used for texts, because engines
+ * differ in the invalid ones that they accept, and all writers must agree.
  */
 function firstDayOf(year: number, month: number): number {
   // Years that begin in March have their leap day last.

@@ -21,7 +21,9 @@ export interface Definition {
   /** One part may be a list. The record has a key for each of its items. */
   readonly multi: boolean;
   readonly unique: boolean;
-  /** By path. Each of these fields must have one of its constants. Null also matches an absent one. */
+  /**
+   * By path. Each of these fields must have one of its constants. Null also matches an absent one.
+   */
   readonly where: Readonly<Record<string, readonly Constant[]>>;
 }
 
@@ -153,7 +155,9 @@ function sortedConstants(constants: readonly Constant[]): Constant[] {
   return [...new Set(constants.map((one) => JSON.stringify(one)))].sort().map((one) => JSON.parse(one));
 }
 
-/** FNV-1a, as ten digits. 0.10.0 takes them for the version of an index that it does not declare. */
+/**
+ * FNV-1a, as ten digits. 0.10.0 takes them for the version of an index that it does not declare.
+ */
 function hashOf(text: string): bigint {
   let hash = 0xcbf29ce484222325n;
   for (const byte of new TextEncoder().encode(text)) hash = BigInt.asUintN(64, (hash ^ BigInt(byte)) * 0x100000001b3n);

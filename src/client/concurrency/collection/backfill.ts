@@ -1,6 +1,6 @@
 /**
- * Registers an index and completes it: first the records from before it, then those that replicas of
- * 0.10.0 have marked. All progress is stored, so any process continues after a crash.
+ * Registers an index and completes it: first the records from before it, then those that replicas
+ * of 0.10.0 have marked. All progress is stored, so any process continues after a crash.
  */
 import { isRpcError } from "../../../api/index.ts";
 import { EMPTY_BYTES, utf8Bytes, utf8Text } from "../../../base/bytes/bytes.ts";

@@ -10,7 +10,10 @@ const OPERATIONS_MAX = 124;
 const SIZE_MAX = 60;
 const ATTEMPTS_MAX = 2;
 
-/** Runs transactions over as many records as the server allows, and as concurrent writes let through. */
+/**
+ * Runs transactions over as many records as the server allows, and as concurrent writes let
+ * through.
+ */
 export class Batches {
   readonly #client: RecordClient;
   readonly #signal: AbortSignal | undefined;

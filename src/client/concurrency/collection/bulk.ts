@@ -72,7 +72,9 @@ export async function putAll<T>(
   const batches = new Batches(services.stored.client, options.signal);
   const waiting: Prepared<T>[] = [];
   let count = 0;
-  /** If the last batch had only new records, the next one reads nothing, and its commit checks that. */
+  /**
+   * If the last batch had only new records, the next one reads nothing, and its commit checks that.
+   */
   let areNew = false;
   const writeBatch = async (transaction: AnyTransaction, size: number): Promise<number> => {
     const writes = new RecordWrites(services, transaction, options.timeoutMs);
@@ -114,7 +116,9 @@ function isRejection(error: unknown): error is Error {
   return [InvalidUseError, UndecodableError, DuplicateError].some((type) => error instanceof type);
 }
 
-/** An ID may be personal data, and an invalid record may have none, so the message has the position. */
+/**
+ * An ID may be personal data, and an invalid record may have none, so the message has the position.
+ */
 function atPosition(error: unknown, position: number): unknown {
   if (isRejection(error)) error.message = `putAll rejected the record at position ${position}, counted from 0: ${error.message}`;
   return error;

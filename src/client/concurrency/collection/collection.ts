@@ -56,7 +56,10 @@ const WRITE_OPTIONS = new OptionNames<WriteOptions & WaitOptions>({ ...WRITE_NAM
  * exact, also those that its program does not declare. A new index is filled in the background.
  */
 export class Collection<T, Id extends KeyParts = KeyParts, const Indexes extends IndexDefinitions<T> = IndexDefinitions<T>> {
-  /** The prefix of the records' keys, for watches and views. Each key ends with the `keyPath` of its ID. */
+  /**
+   * The prefix of the records' keys, for watches and views. Each key ends with the `keyPath` of its
+   * ID.
+   */
   readonly prefix: string;
   readonly #stored: Stored<T>;
   readonly #services: Services<T>;
@@ -125,8 +128,8 @@ export class Collection<T, Id extends KeyParts = KeyParts, const Indexes extends
   }
 
   /**
-   * Yields the records of a selection in order, reading them in pages. Each that stays in it appears
-   * once. `timeoutMs` applies to each page.
+   * Yields the records of a selection in order, reading them in pages. Each that stays in it
+   * appears once. `timeoutMs` applies to each page.
    * @throws UndecodableError, IndexNotReadyError
    */
   async *records<const Given extends Omit<RecordPageOptions<keyof Indexes & string>, "limit" | "cursor">>(
@@ -138,7 +141,8 @@ export class Collection<T, Id extends KeyParts = KeyParts, const Indexes extends
   }
 
   /**
-   * Counts the records of a selection by their keys. An index sees a plain put only after `rebuild`.
+   * Counts the records of a selection by their keys. An index sees a plain put only after
+   * `rebuild`.
    * @throws IndexNotReadyError
    */
   async count<const Given extends RecordSelection<keyof Indexes & string>>(
@@ -179,10 +183,10 @@ export class Collection<T, Id extends KeyParts = KeyParts, const Indexes extends
   }
 
   /**
-   * Puts the records in order, and returns their number. It is not atomic: it commits in batches, so
-   * repeat it after a failure. It has no timeout by default.
-   * @throws DuplicateError, InvalidUseError, IndexNotReadyError. The message of the first two has the
-   * position of the rejected record.
+   * Puts the records in order, and returns their number. It is not atomic: it commits in batches,
+   * so repeat it after a failure. It has no timeout by default.
+   * @throws DuplicateError, InvalidUseError, IndexNotReadyError. The message of the first two has
+   * the position of the rejected record.
    */
   async putAll(records: Iterable<T> | AsyncIterable<T>, options: WriteOptions & WaitOptions = {}): Promise<number> {
     if (typeof records !== "object" || records === null || !(Symbol.iterator in records || Symbol.asyncIterator in records))
@@ -234,9 +238,9 @@ export class Collection<T, Id extends KeyParts = KeyParts, const Indexes extends
   }
 
   /**
-   * Like {@link update} for each record of the selection. It is not atomic: it commits in batches, and
-   * may miss records that enter the selection meanwhile. Repeat it after a failure, so `change` should
-   * be idempotent. If `change` returns undefined, the record stays as it is.
+   * Like {@link update} for each record of the selection. It is not atomic: it commits in batches,
+   * and may miss records that enter the selection meanwhile. Repeat it after a failure, so `change`
+   * should be idempotent. If `change` returns undefined, the record stays as it is.
    */
   updateAll<const Given extends RecordSelection<keyof Indexes & string>>(
     selection: CheckedSelection<Given, Id, KeysByIndex<T, Indexes>, never>,

@@ -19,8 +19,8 @@
  * - It works from any replica and for any tenant (`stm.ts`, `selection.ts`, `record-writes.ts`).
  *
  * Invariants of the keys:
- * 1. In each registered index, a record that the backfill has passed owns exactly the entries of its
- *    stored value, or a pending mark. A write that cannot ensure that is rejected.
+ * 1. In each registered index, a record that the backfill has passed owns exactly the entries of
+ *    its stored value, or a pending mark. A write that cannot ensure that is rejected.
  * 2. A write replaces the record and all that it owns in one transaction, on one lease.
  * 3. That transaction fails if an index was registered or dropped since it read `indexes/`.
  * 4. A record owns few enough keys for one transaction to delete them.
@@ -71,7 +71,9 @@ export function endOf(prefix: string): string {
   return prefix.slice(0, -1) + String.fromCharCode(prefix.charCodeAt(prefix.length - 1) + 1);
 }
 
-/** The inverse of `keyPath(...listOf(parts))`. A key that a plain put has written stays as it is. */
+/**
+ * The inverse of `keyPath(...listOf(parts))`. A key that a plain put has written stays as it is.
+ */
 export function partsIn(path: string): KeyParts {
   try {
     const parts = keyPath.parse(path);

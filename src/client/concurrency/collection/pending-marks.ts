@@ -12,9 +12,10 @@
  * 2. A write of a new unique key fails if a replica that declares a unique index of that name takes
  *    the key meanwhile. One of two conditions holds at its commit:
  *    - Usually, no mark was written since the check, and the index has no guard key.
- *    - Beside a busy replica of 0.10.0 that would never hold, so a retry creates the guard key, which
- *      expires. While it exists, each write of a new key reads and rewrites it, in both releases.
- *      A duplicate that a replica without the index writes meanwhile could as well have come later.
+ *    - Beside a busy replica of 0.10.0 that would never hold, so a retry creates the guard key,
+ *      which expires. While it exists, each write of a new key reads and rewrites it, in both
+ *      releases. A duplicate that a replica without the index writes meanwhile could as well have
+ *      come later.
  */
 import { EMPTY_BYTES, utf8Bytes } from "../../../base/bytes/bytes.ts";
 import { compare, op } from "../../txn.ts";
@@ -25,7 +26,9 @@ import { cannotWrite, type ReadOptions, type Stored, WAIT_MS } from "./stored.ts
 
 /** With more marks, an index counts as incomplete. One request reads so many records. */
 export const PENDING_MAX = 128;
-/** A write compares no marked record. It accepts more than it waits for, so that one wait suffices. */
+/**
+ * A write compares no marked record. It accepts more than it waits for, so that one wait suffices.
+ */
 export const WRITE_PENDING_MAX = 8 * PENDING_MAX;
 /** In a transaction's read, each marked record takes one of the 128 comparisons. */
 export const READ_PENDING_MAX = 16;
@@ -73,8 +76,8 @@ export async function markedEntries<T>(stored: Stored<T>, index: Index, ids: rea
 }
 
 /**
- * The marked IDs for a transaction's read, or undefined if the index is incomplete. A further mark is
- * a conflict. The caller must read each record, because a write may leave its mark as it is.
+ * The marked IDs for a transaction's read, or undefined if the index is incomplete. A further mark
+ * is a conflict. The caller must read each record, because a write may leave its mark as it is.
  * @throws IndexNotReadyError
  */
 export async function lockedMarks<T>(stored: Stored<T>, scope: StmScope, index: Index): Promise<string[] | undefined> {

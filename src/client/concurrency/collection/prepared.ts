@@ -67,7 +67,9 @@ function isUnsorted(part: unknown, stored: unknown): boolean {
   return typeof stored !== "string" || stored.length !== DATE_LENGTH || !stored.endsWith("Z");
 }
 
-/** The ID is computed from the record as it reads back, where JSON has turned an instant into text. */
+/**
+ * The ID is computed from the record as it reads back, where JSON has turned an instant into text.
+ */
 function rejectUnsortedId<T>({ idOf }: Layout<T>, given: T, read: KeyParts): void {
   let meant: readonly unknown[];
   try {

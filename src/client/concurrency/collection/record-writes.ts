@@ -117,8 +117,8 @@ export class RecordWrites<T> {
   }
 
   /**
-   * The IDs of all records that may have a wanted entry which is not stored yet. The caller must read
-   * each. A further one is a conflict.
+   * The IDs of all records that may have a wanted entry which is not stored yet. The caller must
+   * read each. A further one is a conflict.
    * @throws IndexNotReadyError
    */
   async unlisted(index: Index, isWanted: (entry: string) => boolean): Promise<string[]> {
@@ -143,7 +143,10 @@ export class RecordWrites<T> {
     return (await attempt.peek((options) => stored.scan(index, isWanted, options)))[0];
   }
 
-  /** Stores the result of `change`. `record` is the decoded `stored`. Returns undefined if `change` does. */
+  /**
+   * Stores the result of `change`. `record` is the decoded `stored`. Returns undefined if `change`
+   * does.
+   */
   async update(
     id: string,
     stored: Uint8Array,
@@ -223,7 +226,9 @@ export class RecordWrites<T> {
     this.#own(id, current, keys, others);
   }
 
-  /** Replaces the keys that the record owns. Those in `kept` are already stored on the right lease. */
+  /**
+   * Replaces the keys that the record owns. Those in `kept` are already stored on the right lease.
+   */
   #own(id: string, { owned, lifetime }: Omit<Current, "stored">, keys: readonly string[], kept: readonly string[]): void {
     const { layout } = this.#stored;
     const [removed, added] = [owned.filter((key) => !keys.includes(key)), keys.filter((key) => !kept.includes(key))];

@@ -2,8 +2,8 @@
  * Reads a range of a collection's IDs or of an index, at one revision.
  *
  * Invariants:
- * 1. A result has every record of its range, decoded or reported. The read of an index therefore also
- *    places the pending records, and waits if the backfill runs or there are too many.
+ * 1. A result has every record of its range, decoded or reported. The read of an index therefore
+ *    also places the pending records, and waits if the backfill runs or there are too many.
  * 2. A read by index returns only records that match it. Each stored value is compared with its
  *    entry, which a plain put may have left behind.
  * 3. A read needs no write. It registers no index of an empty collection, and scans the records if
@@ -63,7 +63,10 @@ interface Candidates {
   readonly revision: number;
 }
 
-/** A lookup has no bounds. The pages of a bulk call have no records, because its transactions read them. */
+/**
+ * A lookup has no bounds. The pages of a bulk call have no records, because its transactions read
+ * them.
+ */
 type Use = "read" | "lookup" | "bulk";
 
 interface Counted {
@@ -96,7 +99,10 @@ export class Selection<T> {
     return new Selection(services, index, new KeyRange(same, index, {}), "lookup");
   }
 
-  /** Whether a record that was found is still in the range. If its value cannot be parsed, its entries decide. */
+  /**
+   * Whether a record that was found is still in the range. If its value cannot be parsed, its
+   * entries decide.
+   */
   async stillHas(id: string, value: Uint8Array, writes: RecordWrites<T>): Promise<boolean> {
     if (this.index === undefined) return true;
     const entries = this.#services.stored.placeOf(this.index, id, value) ?? (await writes.current(id)).owned;
@@ -135,7 +141,9 @@ export class Selection<T> {
     throw rpcError("compacted");
   }
 
-  /** Yields each record that stays in the selection, once. @throws the error of an undecodable one */
+  /**
+   * Yields each record that stays in the selection, once. @throws the error of an undecodable one
+   */
   async *records(options: RecordPageOptions): AsyncGenerator<T, void, undefined> {
     const seen = new Set<string>();
     for await (const { kvs } of this.pages(options)) {

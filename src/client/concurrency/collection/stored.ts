@@ -166,8 +166,8 @@ export class Stored<T> {
   }
 
   /**
-   * Reads the keys in a folder whose names follow `after`, up to and including `last`. The values are
-   * not copied.
+   * Reads the keys in a folder whose names follow `after`, up to and including `last`. The values
+   * are not copied.
    */
   async folder(folder: string, { after, last, limit }: { after: string; last?: string | undefined; limit?: number }, options: ReadOptions) {
     const { coding, caller } = this.client;

@@ -23,7 +23,9 @@ const RANGE_OPTIONS = new OptionNames<RecordRangeOptions>({ ...RANGE_NAMES, limi
 export class RecordTransaction<T> {
   readonly #stored: Stored<T>;
   readonly #writes: RecordWrites<T>;
-  /** The records that the transaction has read, by ID. A put changes only the fields that differ. */
+  /**
+   * The records that the transaction has read, by ID. A put changes only the fields that differ.
+   */
   readonly #readings = new Map<string, Reading | undefined>();
 
   /** `timeoutMs` limits a wait for a backfill. */

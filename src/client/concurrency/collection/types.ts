@@ -219,7 +219,9 @@ export interface RecordChange<T> {
   readonly revision: number;
 }
 
-/** A change of a selected record that the schema rejects. Once it is decodable, it enters as usual. */
+/**
+ * A change of a selected record that the schema rejects. Once it is decodable, it enters as usual.
+ */
 export interface UndecodableChange extends UndecodableRecord {
   readonly type: "enter" | "change" | "leave";
   readonly revision: number;
@@ -228,7 +230,9 @@ export interface UndecodableChange extends UndecodableRecord {
 export interface RecordBatch<T> {
   /** In ascending revision order. All changes of a transaction are in the same batch. */
   readonly changes: readonly RecordChange<T>[];
-  /** Apply them after `changes`. A record that becomes undecodable leaves there, and enters here. */
+  /**
+   * Apply them after `changes`. A record that becomes undecodable leaves there, and enters here.
+   */
   readonly undecodable: readonly UndecodableChange[];
   /** All changes up to this revision have been delivered. */
   readonly revision: number;
@@ -244,7 +248,9 @@ export interface BackfillProgress {
 export interface BulkResult {
   /** The records that were deleted or written. */
   readonly count: number;
-  /** The selected records that `updateAll` has left as they are, because the schema rejects them. */
+  /**
+   * The selected records that `updateAll` has left as they are, because the schema rejects them.
+   */
   readonly skipped: number;
   /** Up to 100 of them. */
   readonly undecodable: readonly UndecodableRecord[];
@@ -258,7 +264,8 @@ export interface CollectionTransaction<T, Id, Indexes> {
   getBy<Name extends UniqueIndex<Indexes>>(index: Name, key: IndexKey<T, Indexes[Name]>): Promise<T | undefined>;
   /**
    * Returns the records of a selection in order, with the transaction's own writes. The transaction
-   * runs again if a record enters, leaves or changes there. Each takes one of its 128 conflict checks.
+   * runs again if a record enters, leaves or changes there. Each takes one of its 128 conflict
+   * checks.
    * @throws UndecodableError, IndexNotReadyError
    */
   range<const Given extends RecordRangeOptions<keyof Indexes & string>>(

@@ -3,8 +3,8 @@
  *
  * Invariant: once a unique index of a name has been complete, no write stores a duplicate in a
  * registered one of that name. A write of a new key checks the entries and the marked records, and
- * first waits for the backfill. Only in the very first backfill does it check the entries alone. Its
- * commit fails if an entry with the key has appeared.
+ * first waits for the backfill. Only in the very first backfill does it check the entries alone.
+ * Its commit fails if an entry with the key has appeared.
  */
 import { TextMap } from "../../../base/collections/text-map.ts";
 import { END_OF_PARTS, type IndexKeys } from "../../../base/stored-index.ts";

@@ -1,9 +1,9 @@
 /**
  * Compares all records with the declared indexes.
  *
- * A quick pass reads the records and their `owned` keys at one revision, and only counts the entries.
- * If it finds a difference, or a compaction overtakes it, an exact pass also reads each entry, with
- * a revision for each page.
+ * A quick pass reads the records and their `owned` keys at one revision, and only counts the
+ * entries. If it finds a difference, or a compaction overtakes it, an exact pass also reads each
+ * entry, with a revision for each page.
  */
 import { isRpcError } from "../../../api/index.ts";
 import { readMany } from "../../many-keys.ts";
@@ -66,7 +66,10 @@ async function passesQuickly<T>(stored: Stored<T>, options: WaitOptions): Promis
   return state.count === 0;
 }
 
-/** The current revision, and with `counts` the number of all entries. Undefined if an index is incomplete. */
+/**
+ * The current revision, and with `counts` the number of all entries. Undefined if an index is
+ * incomplete.
+ */
 async function entryCounts<T>({ client, layout }: Stored<T>, options: WaitOptions, counts: boolean) {
   const { indexes } = layout;
   const { results, revision } = await client
