@@ -1,7 +1,7 @@
 /**
  * Plans a write to a collection's keys for the console and `restore-prefix`, which have no schema.
- * client/concurrency/collection/layout.ts describes the keys. Keys and values have one character per
- * byte, and keys may begin with a client's namespace.
+ * client/concurrency/collection/layout.ts describes the keys. Keys and values have one character
+ * per byte, and keys may begin with a client's namespace.
  *
  * Invariants:
  * 1. The transaction that writes a record also gives it exactly its entries in each registered
@@ -71,7 +71,7 @@ const bytesOf = (value: string): Uint8Array => Uint8Array.from(value, (one) => o
 const textOf = (value: string): string => new TextDecoder().decode(bytesOf(value));
 const storedOf = (text: string): string => Array.from(new TextEncoder().encode(text), (byte) => String.fromCharCode(byte)).join("");
 
-/** Yields each way to split the key into a collection's prefix and the rest. An ID may contain slashes. */
+/** Each way to split the key into a collection's prefix and the rest. An ID may have slashes. */
 function* splitsOf(key: string): Generator<[root: string, rest: string]> {
   for (let end = key.indexOf("/") + 1; end > 0; end = key.indexOf("/", end) + 1) yield [key.slice(0, end), key.slice(end)];
 }
@@ -108,7 +108,7 @@ export function isIndexKey(key: string, value: string): boolean {
 /** Whether a key may be a record, for a user who may not read the registrations. */
 type MayBeRecord = (key: string) => Promise<boolean>;
 
-/** If a guard fails, call it again. Without `unpack`, it rejects puts of indexed MessagePack records. */
+/** If a guard fails, call it again. Without `unpack`, it rejects indexed MessagePack records. */
 export async function planOf(write: KeyWrite, read: ReadKeys, unpack?: Unpack, mayBeRecord?: MayBeRecord): Promise<Plan | Rejection> {
   const planner = new Planner(read, unpack, mayBeRecord);
   try {

@@ -2,13 +2,13 @@
  * Applies a program's change of a record to the record's stored value.
  *
  * A schema hides a part of a stored value: it strips unknown fields, and replaces values, as a
- * fallback does. A snapshot of the record as it was read shows which fields the program has changed.
+ * fallback does. A snapshot of the record as it was read shows which fields have changed.
  *
  * Invariants:
  * 1. A field that the program has not changed keeps its stored value. If it has none, it gets the
- *    schema's default, because a program that sets this value cannot be told from one that keeps it.
- * 2. Hidden data comes only from the same record. It follows an object that has moved, and otherwise
- *    stays at its path.
+ *    schema's default, because setting this value cannot be told from keeping it.
+ * 2. Hidden data comes only from the same record. It follows an object that has moved, and
+ *    otherwise stays at its path.
  * 3. A position does not identify a list's item. Only the same object or an equal copy does.
  */
 import { InvalidUseError } from "./errors.ts";

@@ -31,7 +31,7 @@ export interface Difference {
   readonly leftOut?: LeftOut | undefined;
 }
 
-/** A difference that was not written. Without a rejection, the cluster has changed since the comparison. */
+/** Without a rejection, the cluster has changed since the comparison. */
 export interface Unwritten {
   readonly difference: Difference;
   readonly rejection: Rejection | undefined;

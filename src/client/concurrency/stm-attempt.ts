@@ -103,7 +103,7 @@ export class Attempt<V, K> {
   readonly #namespace: KeyString;
   readonly #reads = new Map<KeyString, Read<V, K>>();
   readonly #writes = new Map<KeyString, Write<V, K>>();
-  /** The values with a schema that the function has read. A put changes only the fields that differ. */
+  /** The values with a schema that the function has read. A put writes only their changes. */
   readonly #readings = new Map<KeyString, Reading | undefined>();
   readonly #ranges: ReadRange<K>[] = [];
   /** The bounds of the ranges that are compared without being read. */
@@ -239,7 +239,7 @@ export class Attempt<V, K> {
     return { stored: read.stored, lifetime: { lease: read.lease } };
   }
 
-  /** Takes a read that the caller has made itself, or assumes. The commit compares it like any other. */
+  /** Takes a read that the caller has made or assumes. The commit compares it like any other. */
   adopt(key: KeyInput<K>, kv: AdoptedRead | undefined): void {
     this.#throwIfOver();
     const name = this.nameOf(key);
