@@ -12,8 +12,6 @@ const DIGITS_MAX = 26;
 /** A time without an offset is left out, because it depends on the reader's time zone. */
 const ISO_TIME =
   /^(\d{4})-(\d\d)-(\d\d)(?:T([01]\d|2[0-3]):([0-5]\d)(?::([0-5]\d)(?:\.(\d+))?)?(?:Z|([+-])([01]\d|2[0-3]):([0-5]\d))(?:\[[^\]]+\])*)?$/;
-const DAY_MS = 86_400_000;
-const YEARS = "a date in a key must be valid, and in the years 0 to 9999";
 
 /** The value cannot be a part of a key. */
 export class KeyPartError extends Error {}
@@ -41,7 +39,7 @@ export function encodePart(part: unknown): string | undefined {
   if (Object.prototype.toString.call(part) !== "[object Date]") return undefined;
   const year = (part as Date).getUTCFullYear();
   if (year >= 0 && year <= 9999) return `#${(part as Date).toISOString()}`;
-  throw new KeyPartError(YEARS);
+  throw new KeyPartError("a date in a key must be valid, and in the years 0 to 9999");
 }
 
 /**
@@ -51,40 +49,17 @@ export function encodePart(part: unknown): string | undefined {
  */
 export function encodeTime(time: unknown): string | undefined {
   const type = Object.prototype.toString.call(time);
-  if (type === "[object Date]") return encodePart(time);
-  if (Number.isSafeInteger(time)) return encodeUnixMs(time as number);
+  if (type === "[object Date]" || Number.isSafeInteger(time)) return encodePart(new Date(time as number));
   const match = typeof time === "string" || type.startsWith("[object Temporal.") ? ISO_TIME.exec(String(time)) : null;
   if (match === null) return undefined;
   const field = (at: number): number => Number(match[at] ?? 0);
-  const [year, month, day, fraction] = [field(1), field(2), field(3), match[7] ?? ""];
-  const days = firstDayOf(year, month) + day - 1;
-  if (month < 1 || month > 12 || day < 1 || days >= firstDayOf(year, month + 1)) return undefined;
-  const minutes = field(4) * 60 + field(5) - (match[8] === "-" ? -1 : 1) * (field(9) * 60 + field(10));
-  const ms = days * DAY_MS + minutes * 60_000 + field(6) * 1000 + Number(fraction.slice(0, 3).padEnd(3, "0"));
-  return encodeUnixMs(ms) + fraction.slice(3).replace(/(?<!0)0+$/, "");
-}
-
-/**
- * Days since 1970. Month 13 is the next January. `Date` is not used for texts, because engines
- * differ in the invalid ones that they accept, and all writers must agree.
- */
-function firstDayOf(year: number, month: number): number {
-  // Years that begin in March have their leap day last.
-  const [years, months] = month > 2 ? [year, month - 3] : [year - 1, month + 9];
-  const leapDays = Math.floor(years / 4) - Math.floor(years / 100) + Math.floor(years / 400);
-  return years * 365 + leapDays + Math.floor((153 * months + 2) / 5) - 719_468;
-}
-
-function encodeUnixMs(ms: number): string {
-  const days = Math.floor(ms / DAY_MS);
-  let [year, month] = [1971 + Math.floor(days / 365.2425), 12];
-  while (firstDayOf(year, 1) > days) year -= 1;
-  while (firstDayOf(year, month) > days) month -= 1;
-  if (year < 0 || year > 9999) throw new KeyPartError(YEARS);
-  const digits = (value: number, count = 2): string => String(Math.floor(value)).padStart(count, "0");
-  const rest = ms - days * DAY_MS;
-  const clock = `${digits(rest / 3_600_000)}:${digits((rest / 60_000) % 60)}:${digits((rest / 1000) % 60)}.${digits(rest % 1000, 3)}`;
-  return `#${digits(year, 4)}-${digits(month)}-${digits(days - firstDayOf(year, month) + 1)}T${clock}Z`;
+  const [month, fraction, sign] = [field(2) - 1, match[7] ?? "", match[8] === "-" ? -1 : 1];
+  // Engines differ in the invalid texts that `Date` parses, and all writers must agree.
+  const date = new Date(0);
+  date.setUTCFullYear(field(1), month, field(3));
+  if (date.getUTCMonth() !== month) return undefined;
+  date.setUTCHours(field(4) - sign * field(9), field(5) - sign * field(10), field(6), Number(fraction.slice(0, 3).padEnd(3, "0")));
+  return encodePart(date) + fraction.slice(3).replace(/(?<!0)0+$/, "");
 }
 
 /** Ends an encoded part that another one follows. */
