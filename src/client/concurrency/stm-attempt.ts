@@ -14,10 +14,11 @@ import { type Coding, isBytes, type KeyInput, type KeyRange, type KeySelection, 
 import { InvalidUseError } from "../errors.ts";
 import { readMany } from "../many-keys.ts";
 import { OptionNames } from "../option-names.ts";
+import { Readings } from "../readings.ts";
 import type { RangeOptions } from "../requests.ts";
 import type { RangeResult } from "../results.ts";
 import { type Compare, compare, type Op, op } from "../txn.ts";
-import { type Reading, readingOf, withoutSchema, written } from "../validation.ts";
+import { readingOf, withoutSchema, written } from "../validation.ts";
 import type { Isolation, RangeEntry, Transaction, WriteOptions } from "./stm.ts";
 import type { Contested } from "./stm-fairness.ts";
 import type { Footprint } from "./stm-locks.ts";
@@ -103,8 +104,7 @@ export class Attempt<V, K> {
   readonly #namespace: KeyString;
   readonly #reads = new Map<KeyString, Read<V, K>>();
   readonly #writes = new Map<KeyString, Write<V, K>>();
-  /** The values with a schema that the function has read. A put writes only their changes. */
-  readonly #readings = new Map<KeyString, Reading | undefined>();
+  readonly #readings = new Readings();
   readonly #ranges: ReadRange<K>[] = [];
   /** The bounds of the ranges that are compared without being read. */
   readonly #unread = new Set<string>();
@@ -223,7 +223,7 @@ export class Attempt<V, K> {
     if (entry.decoded?.codec !== coding.values) {
       const key = bytesOfKey(name);
       entry.decoded = { codec: coding.values, value: coding.valueAt(key, entry.stored) };
-      this.#readings.set(name, readingOf(coding.codecAt(key), entry.stored, entry.decoded.value));
+      this.#readings.note(name, readingOf(coding.codecAt(key), entry.stored, entry.decoded.value));
     }
     return entry.decoded.value;
   }
@@ -366,7 +366,7 @@ export class Attempt<V, K> {
     // Encode now: the caller may mutate the value later, and reads must see what will be stored.
     const coding = this.#coding.forOperation(options);
     const name = keyStringOf(coding.key(key));
-    const [reading, codec] = [this.#readings.get(name), coding.codecAt(bytesOfKey(name))];
+    const [reading, codec] = [this.#readings.of(name, value), coding.codecAt(bytesOfKey(name))];
     const isChange = reading !== undefined && !isBytes(value) && withoutSchema(codec) !== codec;
     const stored = isChange ? written(codec, value, reading).stored : coding.value(value, key);
     // A value that cannot be read back fails here, and is not committed.
@@ -394,7 +394,7 @@ export class Attempt<V, K> {
   delete(key: KeyInput<K>): void {
     this.#throwIfOver();
     const name = this.nameOf(key);
-    this.#readings.delete(name);
+    this.#readings.note(name, undefined);
     this.#writes.set(name, { key, operation: op.delete(key, { prefix: false }), stored: undefined });
   }
 

@@ -115,6 +115,13 @@ describe.each([
         () => old.updateAll({}, change),
         () => stm(client, async (tx) => old.in(tx).put(change((await old.in(tx).get("a")) as Old))),
         () => stm(client, async (tx) => old.in(tx).put(change((await old.in(tx).range({}))[0] as Old))),
+        () =>
+          stm(client, async (tx) => {
+            const first = await old.in(tx).get("a");
+            await old.in(tx).range({});
+            await old.in(tx).put(change(first as Old));
+          }),
+        () => stm(client, async (tx) => old.in(tx).put(change((await old.in(tx).update("a", (same) => same)) as Old))),
         () => stm(all.namespace("", { [key]: Old }), async (tx) => tx.put(key, change((await tx.get(key)) as Old))),
         () => stm(client, async (tx) => tx.put(key, change((await tx.get(key, { codec: format(Old) })) as Old), { codec: format(Old) })),
       ];
@@ -137,6 +144,11 @@ describe.each([
       ["modifies an item", inPlace((r) => Object.assign(r.lines.reverse()[1] ?? {}, { n: 1 })), { lines: [three, { n: 1, tax: 19 }, one] }],
       ["replaces an item that hides nothing", (r) => ({ ...r, lines: r.lines.with(2, { n: 4 }) }), { lines: [one, two, { n: 4 }] }],
       ["moves an item to another list", (r) => ({ ...r, done: r.lines.splice(0, 1) }), { lines: [two, three], done: [one] }],
+      [
+        "moves an item to another list, and adds one in its place",
+        (r) => ({ ...r, done: r.lines.splice(0, 1, { n: 0 }) }),
+        { lines: [{ n: 0 }, two, three], done: [one] },
+      ],
       ["modifies a date", inPlace((r) => r.at.setTime(5)), { at: date(5) }],
       ["changes a field that has a fallback", (r) => ({ ...r, status: "paid", color: "red" }), { status: "paid", color: "red" }],
       ["resets a field that has a fallback", (r) => ({ ...r, status: undefined as never }), { status: "open" }],
@@ -152,13 +164,15 @@ describe.each([
     it.each<[string, (record: Old) => Old]>([
       ["rebuilds the items", (r) => ({ ...r, lines: r.lines.map(({ n }) => ({ n: n + 10 })) })],
       ["changes a copy of an item", (r) => ({ ...r, lines: r.lines.map((line) => (line.n === 2 ? { ...line, n: 5 } : line)) })],
+      ["moves a changed copy to another list", (r) => ({ ...r, lines: r.lines.slice(1), done: [{ ...r.lines[0], n: 5 }] })],
       ["keeps a copy of one of two items that look equal", (r) => ({ ...r, payments: structuredClone(r.payments).slice(1) })],
     ])("is rejected if it %s, which hide data", async (_, change) => {
       expect(await outcomeOf(change)).toContain("modify the item in place");
     });
 
     it("gets a record that has nothing attached", async () => {
-      const shown = (record: unknown): string => inspect(record, { showHidden: true, depth: null });
+      // The result of an update has passed through JSON, which drops an undefined field.
+      const shown = (record: unknown): string => inspect(record, { showHidden: true, depth: null }).replace(/\s+color: undefined,/, "");
       const seen = new Set<string>();
       await outcomeOf(inPlace((record) => seen.add(shown(record))));
       expect([...seen]).toEqual([shown(Old.parse(stored))]);
@@ -240,6 +254,47 @@ describe("a stored value that the schema converts", () => {
 });
 
 describe("an update", () => {
+  const Part = z.object({ sku: z.string().trim(), n: z.number() });
+  type Part = z.infer<typeof Part>;
+  const parts = [1, 2].map((n) => ({ sku: `s${n}`, n, hidden: n }));
+
+  /** Returns the stored list after the change. */
+  async function listAfter<List>(schema: z.ZodType<List>, list: unknown, change: (list: List) => List): Promise<unknown> {
+    const client = fresh();
+    const all = recordsOf(client, json<{ id: string; list: unknown }>());
+    await all.put({ id: "a", list });
+    await recordsOf(client, json(z.object({ id, list: schema }))).update("a", (record) => ({ id: "a", list: change(record.list as List) }));
+    return (await all.get("a"))?.list;
+  }
+
+  it("pairs the items of a list that the schema sorts with the right stored ones", async () => {
+    const descending = z.array(Part).transform((list) => list.toSorted((a, b) => b.n - a.n));
+    const scaled = (list: Part[]): Part[] => list.map((part) => Object.assign(part, { sku: part.sku.toUpperCase(), n: part.n * 10 }));
+    expect(await listAfter(descending, parts, (same) => same)).toEqual(parts);
+    expect(await listAfter(descending, parts, scaled)).toEqual([2, 1].map((n) => ({ sku: `S${n}`, n: n * 10, hidden: n })));
+    const tags = z.array(id).transform((list) => list.toSorted());
+    expect(await listAfter(tags, ["b", "a"], (list) => list.slice(1))).toEqual(["b"]);
+  });
+
+  it("recognizes an item that it has modified, although the schema normalizes it", async () => {
+    const renamed = (list: Part[]): Part[] => list.with(0, Object.assign(list[0] as Part, { sku: "x " }));
+    expect(await listAfter(z.array(Part), parts, renamed)).toEqual([{ ...parts[0], sku: "x" }, parts[1]]);
+  });
+
+  it("drops a fallback before the equal item that is really stored", async () => {
+    const roles = z.array(z.enum(["viewer", "editor"]).catch("viewer"));
+    expect(await listAfter(roles, ["admin", "viewer"], () => ["viewer" as const])).toEqual(["viewer"]);
+  });
+
+  it("is not rejected for an indexed default that the stored record already lacks", async () => {
+    const client = fresh();
+    await recordsOf(client, json<{ id: string; n: number; address: object }>()).put({ id: "a", n: 0, address: { city: "Bonn " } });
+    const schema = z.object({ id, n: z.number(), address: z.object({ city: z.string().trim(), country: z.string().default("DE") }) });
+    const users = new Collection(client, "r", { schema, id: (user) => user.id, indexes: { country: { key: "address.country" } } });
+    expect(await users.update("a", (user) => ({ ...user, n: 1 }))).toMatchObject({ n: 1 });
+    await expect(users.indexed()).rejects.toMatchObject({ ids: ["a"] });
+  });
+
   it("normalizes its result, and migrates a renamed field", async () => {
     const client = fresh();
     await recordsOf(client, json<{ id: string; mail: string }>()).put({ id: "a", mail: "a@x" });
@@ -321,6 +376,29 @@ describe("an update", () => {
     const newer = recordsOf(client, json(z.object({ id, tags: z.array(id), token: generated })));
     await expect(newer.updateAll({}, mutate)).rejects.toMatchObject(rejection("return the new record"));
     expect(await newer.updateAll({}, () => undefined)).toMatchObject({ count: 0 });
+  });
+});
+
+describe("indexed", () => {
+  async function indexedWith(field: z.ZodType<string | number>, stored: unknown): Promise<void> {
+    const client = fresh();
+    await recordsOf(client, json<{ id: string; field: unknown }>()).put({ id: "a", field: stored });
+    await new Collection(client, "r", {
+      schema: z.object({ id, field }),
+      id: (one) => one.id,
+      indexes: { by: { key: "field" } },
+    }).indexed();
+  }
+
+  it.each([
+    ["normalizes", z.string().toLowerCase(), "Ann@x"],
+    ["coerces", z.coerce.number(), "30"],
+  ])("reports a stored key that the schema %s, which no lookup would find", async (_, field, stored) => {
+    await expect(indexedWith(field, stored)).rejects.toMatchObject({ ids: ["a"], message: expect.stringContaining("converts") });
+  });
+
+  it("accepts a newer release's value behind a fallback", async () => {
+    await expect(indexedWith(z.enum(["open"]).catch("open"), "refunded")).resolves.toBeUndefined();
   });
 });
 

@@ -36,7 +36,7 @@ export function prepare<T>(
   const id = keyPath(...listOf(parts));
   if (id !== (updatedId ?? id)) throw new InvalidUseError("an update must not change a record's ID; delete it and put another");
   for (const index of layout.indexes) {
-    const problem = misfitOf(index, withoutSchema(layout.codec) === layout.codec ? value : record, parsed);
+    const problem = misfitOf(index, withoutSchema(layout.codec) === layout.codec ? value : record, parsed, updatedId !== undefined);
     if (problem !== undefined) throw cannotHold(layout, index, problem);
   }
   return { id, parts, stored, record, parsed };
@@ -46,12 +46,16 @@ export function cannotHold<T>({ name }: Layout<T>, index: Index, problem: string
   return new InvalidUseError(`the index ${index.name} of the collection ${name} cannot hold the record: ${problem}`);
 }
 
-/** Why the keys of the stored value are not those that a program which sees `record` expects. */
-export function misfitOf(index: Index, record: unknown, parsed: unknown): string | undefined {
+/**
+ * Why the keys of the stored value are not those that a program which sees `record` expects. An update
+ * `mayLackFields`, because it cannot store a default in an object that a fallback may have replaced.
+ */
+export function misfitOf(index: Index, record: unknown, parsed: unknown, mayLackFields = false): string | undefined {
   for (const fields of [index.parts, index.conditions])
     for (const { names, isTime } of fields) {
       const [seen, stored] = [valueAt(record, names), valueAt(parsed, names)];
       if (seen === stored || seen === undefined || (Array.isArray(seen) && seen.length === 0)) continue;
+      if (stored === undefined && mayLackFields) continue;
       if (stored === undefined)
         return `the field ${names.join(".")} is not stored; store a default with updateAll({}, (record) => record), and a getter as a field`;
       if (!isTime && isUnsorted(seen, stored))

@@ -2,8 +2,9 @@
 import { InvalidUseError } from "../../errors.ts";
 import { keyPath } from "../../key-path.ts";
 import { FLAG, OptionNames } from "../../option-names.ts";
+import { Readings } from "../../readings.ts";
 import { checkOneLease } from "../../time-to-live.ts";
-import { type Reading, readingOf, written } from "../../validation.ts";
+import { readingOf, written } from "../../validation.ts";
 import { RecordExistsError } from "../errors.ts";
 import type { WriteOptions } from "../stm.ts";
 import type { AnyTransaction } from "../stm-scope.ts";
@@ -23,10 +24,7 @@ const RANGE_OPTIONS = new OptionNames<RecordRangeOptions>({ ...RANGE_NAMES, limi
 export class RecordTransaction<T> {
   readonly #stored: Stored<T>;
   readonly #writes: RecordWrites<T>;
-  /**
-   * The records that the transaction has read, by ID. A put changes only the fields that differ.
-   */
-  readonly #readings = new Map<string, Reading | undefined>();
+  readonly #readings = new Readings();
 
   /** `timeoutMs` limits a wait for a backfill. */
   constructor(services: Services<T>, transaction: AnyTransaction, timeoutMs?: number) {
@@ -71,7 +69,7 @@ export class RecordTransaction<T> {
   put(record: T, options?: WriteOptions): Promise<void> {
     return this.#writes.scope.inOrder(async () => {
       const whole = prepare(this.#stored, record);
-      const reading = this.#readings.get(whole.id);
+      const reading = this.#readings.of(whole.id, record);
       const prepared = reading ? prepare(this.#stored, record, written(this.#stored.layout.codec, record, reading), whole.id) : whole;
       await this.#writes.put(prepared, checked("put", options));
     });
@@ -86,6 +84,7 @@ export class RecordTransaction<T> {
       if (stored === undefined || !this.#stored.hasId(stored, id)) return undefined;
       const record = await this.#writes.update(path, stored, this.#stored.decode(path, stored), change, { lease, ttlSeconds, keepLease });
       if (record === undefined) throw new InvalidUseError("the function of update must return the new record");
+      this.#readings.note(path, readingOf(this.#stored.layout.codec, (await this.#writes.value(path)) as Uint8Array, record));
       return record;
     });
   }
@@ -96,7 +95,7 @@ export class RecordTransaction<T> {
       await this.#writes.preload([path], false);
       const stored = await this.#writes.value(path);
       if (stored !== undefined && !this.#stored.hasId(stored, id)) return false;
-      this.#readings.delete(path);
+      this.#readings.note(path, undefined);
       return this.#writes.delete(path);
     });
   }
@@ -105,7 +104,7 @@ export class RecordTransaction<T> {
     const stored = await this.#writes.value(id);
     if (stored === undefined) return undefined;
     const record = this.#stored.decode(id, stored);
-    this.#readings.set(id, readingOf(this.#stored.layout.codec, stored, record));
+    this.#readings.note(id, readingOf(this.#stored.layout.codec, stored, record));
     return record;
   }
 }

@@ -6,6 +6,7 @@
  * entry, with a revision for each page.
  */
 import { isRpcError } from "../../../api/index.ts";
+import { valueAt } from "../../../base/stored-index.ts";
 import { readMany } from "../../many-keys.ts";
 import { op } from "../../txn.ts";
 import { IndexMismatchError } from "../errors.ts";
@@ -109,7 +110,10 @@ async function comparePage<T>(stored: Stored<T>, after: string, options: ReadOpt
       try {
         const expected = index.keysOf(parsed).map((key) => index.entries + key + id);
         const isSame = expected.length === entries.length && expected.every((entry) => entries.includes(entry));
-        problem ??= isSame || keys.includes(index.pending + id) ? misfitOf(index, record, parsed) : PLAIN_WRITE;
+        problem ??=
+          isSame || keys.includes(index.pending + id)
+            ? (misfitOf(index, record, parsed) ?? (value && conversionIn(stored, index, value, record, parsed)))
+            : PLAIN_WRITE;
       } catch (error) {
         problem = (error as Error).message;
       }
@@ -117,4 +121,25 @@ async function comparePage<T>(stored: Stored<T>, after: string, options: ReadOpt
     }
   }
   return { differences, count, last };
+}
+
+/**
+ * A lookup by the value that a program reads misses a stored one that the schema converts. A fallback
+ * is no conversion, because the stored value may be a newer release's, and is then the right key.
+ */
+function conversionIn<T>(stored: Stored<T>, index: Index, value: Uint8Array, record: T | undefined, parsed: unknown): string | undefined {
+  for (const { names, isTime } of [...index.parts, ...index.conditions]) {
+    const [seen, kept] = [valueAt(record, names), valueAt(parsed, names)];
+    if (isTime || seen === kept || seen === undefined) continue;
+    const keys = [kept].flat();
+    const converted = [seen].flat().filter((key) => typeof key !== "object" && !keys.includes(key));
+    if (converted.length === 0) continue;
+    // Only a fallback returns the same for a value that no schema accepts.
+    const probe = stored.parse(value);
+    Object(valueAt(probe, names.slice(0, -1)))[names.at(-1) as string] = Array.isArray(kept) ? kept.map(() => ({})) : {};
+    const fallbacks = [valueAt(stored.decodable(value, probe), names)].flat();
+    if (!converted.every((key) => fallbacks.includes(key)))
+      return `the schema converts the stored field ${names.join(".")}; store its result with updateAll, through a schema that leaves the field as it is`;
+  }
+  return undefined;
 }
