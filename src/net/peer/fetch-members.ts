@@ -23,6 +23,7 @@ export interface FetchedCluster {
   readonly members: readonly FetchedMember[];
   /** The responder's applied index, which shows which of two lists is newer. */
   readonly appliedIndex: LogIndex;
+  readonly hasBackup?: boolean;
 }
 
 /** The URL gave no usable response. */
@@ -68,7 +69,12 @@ export async function fetchMembers(url: string, options: FetchOptions): Promise<
     if (members.length === 0) throw new Error("it knows no members yet");
     const index = headers["x-raft-index"];
     const appliedIndex = typeof index === "string" && /^\d{1,15}$/.test(index) ? Number(index) : 0;
-    return { clusterId: BigInt(`0x${clusterId}`) as ClusterId, members, appliedIndex };
+    return {
+      clusterId: BigInt(`0x${clusterId}`) as ClusterId,
+      members,
+      appliedIndex,
+      ...(headers["x-holdfast-backup"] === "true" && { hasBackup: true }),
+    };
   } catch (error) {
     options.signal.throwIfAborted();
     if (error instanceof AnnouncerRemovedError) throw error;

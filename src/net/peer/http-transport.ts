@@ -464,6 +464,7 @@ class HttpTransport implements HttpPeerTransport {
     if (method !== "GET") return { status: 405, headers: { ...headers, "Content-Type": TEXT, Allow: "GET" }, body: "Method Not Allowed\n" };
     try {
       if (path === "/members") headers["X-Raft-Index"] = String(handlers.appliedIndex());
+      if (path === "/members" && handlers.hasBackup?.() === true) headers["X-Holdfast-Backup"] = "true";
       const body = path === "/members" ? handlers.membersJson() : handlers.versionJson();
       return { status: 200, headers: { ...headers, "Content-Type": "application/json" }, body };
     } catch (error) {

@@ -176,6 +176,8 @@ export interface PeerHandlers extends JoinHandlers {
   membersJson(): string;
   /** Sent with `membersJson`, to show which member's list is newer. */
   appliedIndex(): LogIndex;
+  /** Also sent with it, so that a new member does not join without the backup. */
+  hasBackup?(): boolean;
   versionJson(): string;
 }
 

@@ -15,6 +15,7 @@
 
 import type { MemberRecord } from "../../api/member-change.ts";
 import type { MemberId } from "../../base/ids.ts";
+import { LACKS_BACKUP } from "../../base/no-backup.ts";
 import type { ServerConfig } from "../config/config.ts";
 import { clusterIdOf } from "../config/ids.ts";
 import { admissionMarker, type HealMarker, NEW_MEMBER } from "../directory/heal-marker.ts";
@@ -196,6 +197,7 @@ function addedMember(facts: Facts): Plan {
   const remote = responses.clusterToJoin;
   if (remote === undefined) return wait({ for: "clusterToJoin", config });
   if (remote === null) return reject(errors.noClusterToJoin());
+  if (remote.hasBackup === true && config.backupUrl === undefined) return reject(new BootstrapError(LACKS_BACKUP));
   const members = responses.matchedMembers;
   if (members === undefined) return wait({ for: "matchedMembers", configured, remote });
   const own = members.find((member) => member.name === name) as MemberRecord;

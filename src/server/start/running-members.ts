@@ -14,6 +14,7 @@ export interface RemoteMembers {
   readonly members: readonly MemberRecord[];
   /** The applied index of the responding member. */
   readonly appliedIndex: LogIndex;
+  readonly hasBackup?: boolean;
 }
 
 /**

@@ -6,6 +6,7 @@ import { rpcError } from "../../api/rpc-errors.ts";
 import { signalOf } from "../../base/async/abort-listeners.ts";
 import { utf8Bytes } from "../../base/bytes/bytes.ts";
 import { type ClusterId, hexId, type LogIndex, type MemberId, NO_MEMBER } from "../../base/ids.ts";
+import { NO_BACKUP } from "../../base/no-backup.ts";
 import type { PeerHandlers, PeerRequestKind, PeerRequestOptions } from "../../net/peer/index.ts";
 import type { Message } from "../../raft/index.ts";
 import { withEtcdRules } from "../../storage/etcd-compat/raft/index.ts";
@@ -162,6 +163,7 @@ export function createPeerHandlers(options: PeerHandlerOptions): PeerHandlers {
     onDuplicate: options.onDuplicate,
     membersJson: () => `[${options.membership().list().map(memberJson).join(",")}]\n`,
     appliedIndex: () => options.core().state.appliedIndex,
+    hasBackup: () => ![undefined, NO_BACKUP].includes(options.core().config.backupUrl),
     versionJson: () => JSON.stringify(reportedVersions(options.core().state)),
   };
 }

@@ -5,7 +5,7 @@ import { FileBucket } from "../../../src/add-ons/continuous-backup/bucket/file-b
 import * as api from "../../../src/api/index.ts";
 import type { EtcdConfig } from "../../../src/config/index.ts";
 import type { EtcdServer } from "../../../src/embed/start-etcd.ts";
-import { get, put, startCluster, text } from "../../support/cluster.ts";
+import { get, loopbackUrls, put, startCluster, TestCluster, text } from "../../support/cluster.ts";
 import { eventually } from "../../support/waiting.ts";
 import { S3_ENVIRONMENT, type S3Stub, startS3Stub } from "./s3-stub.ts";
 import { archived, backup, runPrinted, Site, timelinesOf, utl } from "./support.ts";
@@ -183,6 +183,19 @@ describe("without its bucket", LONG, () => {
     expect(await get(await site.start("new"), "new")).toBe("saved");
   });
 
+  it("a rejected store takes neither an empty mount point nor the word of init", async () => {
+    await using site = new Site();
+    await run(site, "old");
+    await run(site, "new");
+    await expectBlocked(site, "old", FOREIGN);
+    renameSync(site.bucket, site.path("volume"));
+    mkdirSync(site.bucket);
+    await expectBlocked(site, "old", FOREIGN);
+    expect(readdirSync(site.bucket)).toEqual([]);
+    await utl("init", site.url);
+    await expectBlocked(site, "old", FOREIGN);
+  });
+
   it("a replaced store serves only until it reads the record, and never uploads", async () => {
     await using site = new Site();
     await run(site, "old");
@@ -231,6 +244,17 @@ describe("without its bucket", LONG, () => {
 });
 
 describe("a store remembers its backup", LONG, () => {
+  it("and rejects an added member without it", async () => {
+    await using site = new Site();
+    await utl("init", site.url);
+    await using cluster = new TestCluster(["a"], { peerUrl: await loopbackUrls(2) });
+    const [first] = await cluster.startAll(["a"], { backupUrl: site.url });
+    await first?.client.cluster.addMember({ peerUrls: [cluster.peerUrl("b")], isLearner: true });
+    const added = { initialCluster: cluster.initialCluster(["a", "b"]), initialClusterState: "existing" } as const;
+    await expect(cluster.startAll(["b"], added)).rejects.toThrow("the cluster has a backup, and this member has none");
+    await cluster.start("b", { ...added, backupUrl: "none" });
+  });
+
   it("and starts without it only after an operator has removed it", async () => {
     await using site = new Site();
     await run(site, "data");

@@ -2,7 +2,7 @@
 
 import { pause } from "../../../base/async/waiting.ts";
 import { hexId } from "../../../base/ids.ts";
-import { NO_BACKUP } from "../../../base/no-backup.ts";
+import { LACKS_BACKUP } from "../../../base/no-backup.ts";
 import { shellWord } from "../../../base/text/shell-word.ts";
 import { ConfigError } from "../../../config/config-error.ts";
 import type { Announcement, PeerTransport } from "../../../net/peer/index.ts";
@@ -217,8 +217,7 @@ class Application {
   /** The store remembers its backup also on a new disk. */
   #rejectJoinerWithoutBackup(responses: Responses): void {
     if (this.#options.config.backupUrl !== undefined || !fromMembers(responses).some(({ cluster }) => cluster.hasBackup === true)) return;
-    const message = `the cluster has a backup, and this member has none; set --backup-url to its URL, or to "${NO_BACKUP}" to remove it`;
-    throw new ConfigError([{ setting: "backup-url", message }]);
+    throw new ConfigError([{ setting: "backup-url", message: LACKS_BACKUP }]);
   }
 
   #rejectOpenFounder(): void {

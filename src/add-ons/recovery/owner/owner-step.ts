@@ -32,6 +32,8 @@ export interface OwnerFacts extends RecordContent {
   readonly staleMs: number;
   /** This member's setting. */
   readonly ephemeral: boolean;
+  /** The last record that it has read at this URL named another store. */
+  readonly wasRejected?: boolean;
   /** It has not served since its start. */
   readonly isStarting: boolean;
   readonly surroundings?: Surroundings;
@@ -52,9 +54,10 @@ export function ownerStep(facts: OwnerFacts): OwnerStep {
   if (record !== undefined && isSameCluster(record.generation.cluster, store.name))
     return facts.isStarting && isOnOffer(record, facts.ephemeral) ? "keep" : "current";
   if (formerIn(facts).some((one) => isSameCluster(one, store.name))) return "reject";
-  if (opening !== undefined || (record !== undefined && continues(store, record.generation.cluster))) return "take";
+  if (opening !== undefined) return facts.wasRejected === true ? "reject" : "take";
+  if (record !== undefined && continues(store, record.generation.cluster)) return "take";
   if (surroundings === undefined) return "look";
-  if (record === undefined) return withoutRecord(store, surroundings);
+  if (record === undefined) return withoutRecord(facts, surroundings);
   // 0.10.0 has moved only its own object, so a record that it wrote or ignored is the older word.
   const { earlier } = surroundings;
   const holder = historyIn(record.generation.cluster) ?? "";
@@ -63,10 +66,11 @@ export function ownerStep(facts: OwnerFacts): OwnerStep {
   return hasFailover(record) && leaseLeftMs(record, facts.staleMs) > 0 ? "await-lease" : "take";
 }
 
-function withoutRecord(store: Provenance, surroundings: Surroundings): OwnerStep {
+function withoutRecord({ store, wasRejected }: OwnerFacts, surroundings: Surroundings): OwnerStep {
   const { timelines, earlier, wasAccepted, mayBeUnmounted } = surroundings;
   if (earlier?.former.includes(store.history) === true) return "reject";
   if (earlier?.history === store.history) return "take";
+  if (wasRejected === true) return "reject";
   if (wasAccepted && mayBeUnmounted) return "missing";
   if (isReplacement(store, surroundings)) return "take";
   const current = currentTimelines(timelines).filter(hasData);

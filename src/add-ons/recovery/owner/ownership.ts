@@ -231,7 +231,8 @@ export class Ownership implements UploadOwner {
   async #stepFor(view: RecordView, store: Provenance): Promise<OwnerStep> {
     const { bucket, signal } = this.#context;
     const { record, owner } = this.#settings;
-    const facts: OwnerFacts = { ...view, store, ephemeral: owner.ephemeral === true, isStarting: this.#confirmedAs === undefined };
+    const [wasRejected, isStarting] = [this.#acceptance.standing === "rejected", this.#confirmedAs === undefined];
+    const facts: OwnerFacts = { ...view, store, ephemeral: owner.ephemeral === true, wasRejected, isStarting };
     const step = ownerStep(facts);
     const isForeign = view.record !== undefined && step !== "current" && view.record.generation.cluster !== store.formerName;
     this.#doubt = step === "keep" ? "offered" : isForeign ? "foreign" : undefined;

@@ -23,6 +23,8 @@ export function offerBackup({ takesOver, confirm, ...options }: OfferOptions): P
         throw new RecoveryRejectedError(`${opened.store.url} has no cluster record; run the command with --data-dir beside a replica`);
       if (!(await opened.store.isSupported()))
         throw new RecoveryRejectedError("the bucket does not support conditional writes; run the command with --data-dir beside a replica");
+      if (record.service === undefined && !takesOver)
+        throw new RecoveryRejectedError("members with --initial-cluster do not restore by themselves; run the command that they log");
       await untilHeartbeatStops(opened, view);
       const lines = [
         `The record names generation ${record.generation.number} of ${serviceText(record)}, last at ${pointText(record)}.`,
