@@ -1,4 +1,4 @@
-/** Members with a backup are upgraded from the newest release and rolled back while their bucket is down. */
+/** Members with a backup are upgraded from the previous release and rolled back while their bucket is down. */
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";

@@ -1,12 +1,12 @@
-/** A built checkout of the newest release, for the tests that run it beside this build. */
+/** A built checkout of the previous release, for the tests that run it beside this build. */
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import type { ServerKind } from "../support/server-process.ts";
-import { NEWEST_RELEASE } from "./releases.ts";
+import { PREVIOUS_RELEASE } from "./releases.ts";
 
 export const RELEASED_CHECKOUT = process.env.HOLDFAST_RELEASED;
 
-export const RELEASED_MISSING = `HOLDFAST_RELEASED does not name a built checkout of ${NEWEST_RELEASE}`;
+export const RELEASED_MISSING = `HOLDFAST_RELEASED does not name a built checkout of ${PREVIOUS_RELEASE}`;
 
 /** The release may run on an older Node than this build does. */
 const RELEASED_NODE = process.env.HOLDFAST_RELEASED_NODE ?? process.execPath;

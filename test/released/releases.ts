@@ -8,6 +8,9 @@ export type Release = (typeof RELEASES)[number];
 
 export const NEWEST_RELEASE = RELEASES.at(-1) as Release;
 
+/** The release that runs beside this build in rolling upgrades. It may not be recorded yet. */
+export const PREVIOUS_RELEASE = "d8c02c56";
+
 /** That release and all later ones. */
 export function releasesFrom(first: Release): Release[] {
   return RELEASES.slice(RELEASES.indexOf(first));

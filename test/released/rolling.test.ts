@@ -1,4 +1,4 @@
-/** A cluster that uses the features together is upgraded from the newest release and rolled back. */
+/** A cluster that uses the features together is upgraded from the previous release and rolled back. */
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";

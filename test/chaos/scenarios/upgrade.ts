@@ -2,7 +2,7 @@
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { RELEASED_CHECKOUT, RELEASED_MISSING, releasedServer } from "../../released/checkout.ts";
-import { NEWEST_RELEASE } from "../../released/releases.ts";
+import { PREVIOUS_RELEASE } from "../../released/releases.ts";
 import type { Member, ProcessCluster } from "../../support/process-cluster.ts";
 import { prose } from "../../support/segment-machine.ts";
 import type { ServerKind } from "../../support/server-process.ts";
@@ -155,7 +155,7 @@ class MixedCluster {
 export const UPGRADE_SCENARIOS: readonly Scenario[] = [
   {
     name: "rolling-upgrade",
-    about: `three members of ${NEWEST_RELEASE} are upgraded one by one under load and rolled back; in every mix each version leads, sends a snapshot, admits a member, is cut off and is killed`,
+    about: `three members of ${PREVIOUS_RELEASE} are upgraded one by one under load and rolled back; in every mix each version leads, sends a snapshot, admits a member, is cut off and is killed`,
     quick: false,
     async run(stage) {
       const released = releasedKind();
