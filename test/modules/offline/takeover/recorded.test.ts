@@ -27,7 +27,7 @@ test.each(someOf(VERSIONS))("a directory of etcd %s is taken over whole, and is 
 
   const again = await start(dataDir);
   expect(await everythingOf(again.url)).toMatchObject({ revision: Number(seen.revision) + 1, alarms: [], ids: seen.ids });
-  expect(readdirSync(join(dataDir, "member")).sort()).toEqual(["etcd-1", "identity", "lock", "snap", "wal"]);
+  expect(readdirSync(join(dataDir, "member")).sort()).toEqual(["backup", "etcd-1", "identity", "lock", "snap", "wal"]);
 });
 
 test("etcd's files are kept as they were, where its own commands find them, also those of a log directory of its own", async () => {
