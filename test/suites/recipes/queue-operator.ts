@@ -40,11 +40,13 @@ export class QueueOperator {
     await Promise.allSettled(Array.from({ length: IMPORT_JOBS }, add));
     await this.#run.sleep(this.#run.random.below(300));
     await this.#once(MARKS.canceling + key, []);
-    // The first call may end halfway, as after a crash.
-    const crash = new AbortController();
-    void this.#run.sleep(this.#run.random.below(50)).then(() => crash.abort());
-    await Promise.allSettled([this.#queue.cancelKey(key, { signal: crash.signal })]);
-    await this.#run.sleep(200);
+    // Each call gets further before it crashes, so that one of them ends halfway.
+    for (let ms = this.#run.random.below(5); ms < 50; ms += 5) {
+      const crash = new AbortController();
+      void this.#run.sleep(ms).then(() => crash.abort());
+      if ((await Promise.allSettled([this.#queue.cancelKey(key, { signal: crash.signal })]))[0].status === "fulfilled") break;
+      await this.#run.sleep(50);
+    }
     await this.#surely(() => this.#queue.cancelKey(key));
   }
 
