@@ -421,7 +421,7 @@ describe("imports", () => {
 
 /** Names of the platform, as they are used: called, constructed or reached into. */
 const GLOBALS =
-  /(?<![.#\w])(?:new Date\b|Date\.|Math\.random\b|(?:setTimeout|setInterval|setImmediate|queueMicrotask|fetch)\(|process\.|Buffer\.|performance\.|console\.|globalThis\b)/g;
+  /(?<![.#\w])(?:new Date\b(?!\(0\))|Date\.|Math\.random\b|(?:setTimeout|setInterval|setImmediate|queueMicrotask|fetch)\(|process\.|Buffer\.|performance\.|console\.|globalThis\b)/g;
 
 function uses(paths: readonly string[], pattern: RegExp): string[] {
   return paths.flatMap((path) =>

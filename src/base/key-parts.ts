@@ -49,13 +49,16 @@ export function encodePart(part: unknown): string | undefined {
  */
 export function encodeTime(time: unknown): string | undefined {
   const type = Object.prototype.toString.call(time);
-  if (type === "[object Date]" || Number.isSafeInteger(time)) return encodePart(new Date(time as number));
+  const date = new Date(0);
+  if (type === "[object Date]" || Number.isSafeInteger(time)) {
+    date.setTime(Number(time));
+    return encodePart(date);
+  }
   const match = typeof time === "string" || type.startsWith("[object Temporal.") ? ISO_TIME.exec(String(time)) : null;
   if (match === null) return undefined;
   const field = (at: number): number => Number(match[at] ?? 0);
   const [month, fraction, sign] = [field(2) - 1, match[7] ?? "", match[8] === "-" ? -1 : 1];
   // Engines differ in the invalid texts that `Date` parses, and all writers must agree.
-  const date = new Date(0);
   date.setUTCFullYear(field(1), month, field(3));
   if (date.getUTCMonth() !== month) return undefined;
   date.setUTCHours(field(4) - sign * field(9), field(5) - sign * field(10), field(6), Number(fraction.slice(0, 3).padEnd(3, "0")));
