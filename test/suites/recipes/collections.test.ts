@@ -7,7 +7,7 @@ import { createClient, type EtcdClient, localClient, type WatchEvent } from "../
 import { startEtcd } from "../../../src/index.ts";
 import { COLLECTION_MUTANTS } from "../../mutants/collections.ts";
 import { RELEASED_CHECKOUT, RELEASED_MISSING, releasedEntry } from "../../released/checkout.ts";
-import { seeds } from "../../support/amounts.ts";
+import { IS_FULL, seeds } from "../../support/amounts.ts";
 import { importFaulty } from "../../support/faulty-code.ts";
 import { freePorts } from "../../support/free-ports.ts";
 import { ORACLE_ETCD, ORACLE_MISSING, OracleEtcd } from "../../support/oracle-etcd.ts";
@@ -26,7 +26,10 @@ it.for(seeds(10).flatMap((seed) => TRANSPORTS.map((transport) => ({ seed, transp
   },
 );
 
-it.for(COLLECTION_MUTANTS.map(({ name }) => name))("the model finds %s", { timeout }, async (name) => {
+/** A seed takes about 15 s, so only the release check hunts all mutants. */
+const HUNTED = COLLECTION_MUTANTS.slice(0, IS_FULL ? undefined : 4).map(({ name }) => name);
+
+it.for(HUNTED)("the model finds %s", { timeout }, async (name) => {
   const faulty = await importFaulty<{ runCollections: typeof runCollections }>([name], "test/suites/recipes/collections.ts");
   const search = async (): Promise<void> => {
     for (let seed = 1; seed <= 10; seed += 1)
