@@ -183,7 +183,7 @@ test("a restore from a continuous backup keeps the deadlines", async () => {
   await old.client.put("week", "", { ttlSeconds: 604_800 });
   await archived(old);
   await old.close();
-  expect(await backup("restore", site.url, "--data-dir", site.path("new"))).toMatchObject({ status: 0 });
+  expect(await backup("restore", site.url, "--data-dir", site.path("new"), "--replace")).toMatchObject({ status: 0 });
   const clock = new SettableClock();
   clock.offsetMs = HOUR_MS;
   expect(await existing(await site.start("new", { clock }), "short", "long", "week")).toEqual(["week"]);
@@ -199,7 +199,7 @@ test("L11: a restore drops the stored deadlines if an earlier release has contin
   const tail = newestOf(objects) as ArchiveObject;
   const { path } = objectAt(timelineOf(tail), { ...tail, sequence: tail.sequence + 1, id: "f".repeat(16), parent: tail.id }, "changes");
   await writeFile(join(site.bucket, path), encodeObject({ path, previous: tail.path }, [], { codec: threadedCodec }));
-  expect(await backup("restore", site.url, "--data-dir", site.path("new"))).toMatchObject({ status: 0 });
+  expect(await backup("restore", site.url, "--data-dir", site.path("new"), "--replace")).toMatchObject({ status: 0 });
   const clock = new SettableClock();
   clock.offsetMs = HOUR_MS;
   expect(await existing(await site.start("new", { clock }), "short")).toEqual(["short"]);
