@@ -11,12 +11,10 @@
 
 import { copyBytes } from "../base/bytes/bytes.ts";
 import { isError } from "../base/is-error.ts";
-import { withChanges } from "./changed-fields.ts";
 import type { Codec } from "./codec.ts";
 import { InvalidUseError, UndecodableError } from "./errors.ts";
 import { fingerprint, isSameData } from "./fingerprint.ts";
 import { type StandardSchema, validated } from "./schema.ts";
-import { laterSnapshot, Snapshot } from "./snapshot.ts";
 
 /** A property of a codec's functions, so that a codec which wraps them is not taken for it. */
 const VALIDATION = Symbol.for("holdfast.schema");
@@ -39,10 +37,11 @@ export interface Written<T> {
 }
 
 /** A record as a program has read it. */
-export interface Reading {
+export interface EarlierRead {
   readonly validation: Validation<unknown>;
   readonly stored: Uint8Array;
-  readonly snapshot: () => Snapshot;
+  /** See `changed-fields.ts`. */
+  withChanges(given: unknown, output: unknown): unknown;
 }
 
 /** Adds validation to `codec`. A value that would fail to decode is rejected before it is written. */
@@ -71,19 +70,10 @@ export function validationOf<T>(codec: Pick<Codec<T>, "decode">): Validation<T> 
 }
 
 /**
- * Call it before the program gets `record`, which is the decoded `stored`. Undefined without a
- * schema, because the program then sees the whole value.
- */
-export function readingOf<T>(codec: Codec<T>, stored: Uint8Array, record: T): Reading | undefined {
-  const validation = validationOf(codec);
-  return validation && { validation, stored, snapshot: laterSnapshot(record) };
-}
-
-/**
  * Encodes a value. With a `reading` of the same record, it changes only the fields that differ.
  * @throws InvalidUseError
  */
-export function written<T>(codec: Codec<T>, value: T, reading?: Reading): Written<T> {
+export function written<T>(codec: Codec<T>, value: T, reading?: EarlierRead): Written<T> {
   const validation = validationOf(codec);
   if (validation !== undefined && (reading !== undefined || Reflect.get(codec.encode, VALIDATION) === validation))
     return write(validation, value, reading);
@@ -95,18 +85,6 @@ export function written<T>(codec: Codec<T>, value: T, reading?: Reading): Writte
   }
 }
 
-/**
- * Applies `change` to `record`, which is the decoded `stored`. Returns undefined if `change` does.
- * @throws InvalidUseError
- */
-export function rewrite<T>(codec: Codec<T>, stored: Uint8Array, record: T, change: (record: T) => T | undefined): Written<T> | undefined {
-  const reading = readingOf(codec, stored, record);
-  const value = change(record);
-  if (value !== undefined) return written(codec, value, reading);
-  if (new Snapshot(record).print === (reading?.snapshot() ?? new Snapshot(decodeShared(codec, stored))).print) return undefined;
-  throw new InvalidUseError("the function has modified the record but returned nothing; return the new record");
-}
-
 /** Decodes bytes that are still needed afterward. */
 export function decodeShared<T>(codec: Codec<T>, shared: Uint8Array): T {
   return codec.decode(readsInPlace.has(codec.decode) ? shared : copyBytes(shared));
@@ -116,7 +94,7 @@ function read<T>({ plain, convert }: Validation<T>, stored: Uint8Array): T {
   return convert(decodeShared(plain, stored));
 }
 
-function write<T>(validation: Validation<T>, value: unknown, reading?: Reading, attempt = 1): Written<T> {
+function write<T>(validation: Validation<T>, value: unknown, reading?: EarlierRead, attempt = 1): Written<T> {
   const given = validation.plain.encode(value);
   let record: T;
   try {
@@ -130,7 +108,7 @@ function write<T>(validation: Validation<T>, value: unknown, reading?: Reading, 
     if (reading === undefined) return { stored, record };
     // Rounding from milliseconds to seconds turns 20,000 into 20, and that into a stable 0.
     if (!isAsGiven) encodeOutput(reading.validation, read(reading.validation, reading.stored));
-    const merged = withChanges(reading.snapshot(), decodeShared(reading.validation.plain, reading.stored), value, record);
+    const merged = reading.withChanges(value, record);
     return { stored: merged === record ? stored : encodeAs(validation, merged, record, keptFieldsError), record };
   } catch (error) {
     if (attempt === ATTEMPTS) throw error;

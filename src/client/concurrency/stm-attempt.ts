@@ -14,11 +14,11 @@ import { type Coding, isBytes, type KeyInput, type KeyRange, type KeySelection, 
 import { InvalidUseError } from "../errors.ts";
 import { readMany } from "../many-keys.ts";
 import { OptionNames } from "../option-names.ts";
-import { Readings } from "../readings.ts";
+import { Readings, readingOf } from "../readings.ts";
 import type { RangeOptions } from "../requests.ts";
 import type { RangeResult } from "../results.ts";
 import { type Compare, compare, type Op, op } from "../txn.ts";
-import { readingOf, withoutSchema, written } from "../validation.ts";
+import { withoutSchema, written } from "../validation.ts";
 import type { Isolation, RangeEntry, Transaction, WriteOptions } from "./stm.ts";
 import type { Contested } from "./stm-fairness.ts";
 import type { Footprint } from "./stm-locks.ts";

@@ -2,9 +2,9 @@
 import { InvalidUseError } from "../../errors.ts";
 import { keyPath } from "../../key-path.ts";
 import { FLAG, OptionNames } from "../../option-names.ts";
-import { Readings } from "../../readings.ts";
+import { Readings, readingOf } from "../../readings.ts";
 import { checkOneLease } from "../../time-to-live.ts";
-import { readingOf, written } from "../../validation.ts";
+import { written } from "../../validation.ts";
 import { RecordExistsError } from "../errors.ts";
 import type { WriteOptions } from "../stm.ts";
 import type { AnyTransaction } from "../stm-scope.ts";
