@@ -136,7 +136,7 @@ it("a follower fills an index while the leader keeps updating some records", { t
       while (!isFilled) await busy.update(id, visit);
     });
     try {
-      return (await visitsOf(onFollower(run), { n: { key: () => 1 } }).page({ index: "n" as never, timeoutMs: 5000 })).records.length;
+      return (await visitsOf(onFollower(run), { n: { key: "id" } }).page({ index: "n" as never, timeoutMs: 5000 })).records.length;
     } finally {
       isFilled = true;
       await Promise.all(updating);
