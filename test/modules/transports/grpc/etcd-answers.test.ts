@@ -41,7 +41,7 @@ async function ask(port: number, send: Send, wanted?: Outcome): Promise<Outcome>
   while (!answer.over && performance.now() < until) await new Promise((resolve) => setTimeout(resolve, 5));
   const open = !answer.over;
   // At a deadline, etcd's library races between its reset and the handler's "context canceled".
-  const isCanceled = port === ORACLE_PORT && answer.headers?.["grpc-message"] === "context canceled";
+  const isCanceled = port === ORACLE_PORT && (answer.trailers ?? answer.headers)?.["grpc-message"] === "context canceled";
   if (isCanceled || answer.status === "4" || (answer.resetCode === 8 && answer.status === undefined)) return { timedOut: true };
   return {
     ...(answer.headers === undefined ? {} : { headers: plain(answer.headers), trailersOnly: answer.trailersOnly }),
