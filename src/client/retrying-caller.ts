@@ -60,7 +60,17 @@ export type Kind = "read" | "write";
 /** Makes one attempt of a call. */
 type Send<Response> = (channel: Channel, context: CallContext) => Promise<Response>;
 
+/** Runs around a unary call, and must return the result of `send`. */
+export type Interceptor = <Response extends object>(
+  caller: Caller,
+  method: { readonly name: string },
+  request: object,
+  send: () => Promise<Response>,
+) => Promise<Response>;
+
 export class Caller {
+  /** Set by the first `stm` on this client. */
+  interceptor: Interceptor | undefined;
   readonly warn: typeof warn;
   readonly clock: Clock;
   readonly endpoints: Endpoints;
@@ -114,6 +124,16 @@ export class Caller {
   }
 
   unary<Request extends object, Response extends object>(
+    method: MethodDescriptor<Request, Response>,
+    request: Request,
+    options: CallOptions | undefined,
+    kind: Kind,
+  ): Promise<Response> {
+    if (this.interceptor === undefined) return this.#unary(method, request, options, kind);
+    return this.interceptor(this, method, request, () => this.#unary(method, request, options, kind));
+  }
+
+  #unary<Request extends object, Response extends object>(
     method: MethodDescriptor<Request, Response>,
     request: Request,
     options: CallOptions | undefined,

@@ -37,7 +37,7 @@ export class Counter {
   }
 
   /** Adds `change` inside an `stm` function, and returns the value that its commit stores. */
-  async addIn(transaction: AnyTransaction, change: number): Promise<number> {
+  addIn(transaction: AnyTransaction, change: number): Promise<number> {
     const scope = new StmScope(transaction, this.#client);
     return scope.inOrder(async () => {
       const { stored } = await scope.read(this.key);

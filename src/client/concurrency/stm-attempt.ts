@@ -20,6 +20,7 @@ import type { RangeResult } from "../results.ts";
 import { type Compare, compare, type Op, op } from "../txn.ts";
 import { withoutSchema, written } from "../validation.ts";
 import type { Isolation, RangeEntry, Transaction, WriteOptions } from "./stm.ts";
+import { Calls } from "./stm-calls.ts";
 import type { Contested } from "./stm-fairness.ts";
 import type { Footprint } from "./stm-locks.ts";
 
@@ -99,6 +100,9 @@ export class Attempt<V, K> {
   readonly signal: AbortSignal;
   /** The time since the first conflict of the call. Undefined in its first attempt. */
   readonly retryingForMs: number | undefined;
+  readonly calls = new Calls();
+  /** The keys that the function has written through the client. */
+  readonly outsideWrites: KeyRange[] = [];
   readonly #client: EtcdClient<Uint8Array, K | Uint8Array>;
   readonly #coding: Coding<V, K>;
   readonly #namespace: KeyString;
@@ -112,7 +116,6 @@ export class Attempt<V, K> {
   /** The revision of the first read, for the isolation levels that read at one revision. */
   #revision = 0;
   #first: Promise<unknown> | undefined;
-  #over = false;
   /** The errors after which the function runs again. */
   readonly #restarts = new Set<unknown>();
 
@@ -146,24 +149,14 @@ export class Attempt<V, K> {
   transaction(): Transaction<V, K> {
     const transaction = {
       [ATTEMPT]: this,
-      get: this.get.bind(this),
-      range: this.range.bind(this),
-      revision: this.revision.bind(this),
+      get: (key: KeyInput<K>, options?: object) => this.calls.track(this.get(key, options)),
+      range: (key: KeyInput<K>, options?: KeySelection<K>) => this.calls.track(this.range(key, options)),
+      revision: (key: KeyInput<K>) => this.calls.track(this.revision(key)),
       put: this.put.bind(this),
       delete: this.delete.bind(this),
       do: this.do.bind(this),
     };
     return transaction;
-  }
-
-  /** Makes any further use of the transaction throw. */
-  end(): void {
-    this.#over = true;
-  }
-
-  #throwIfOver(): void {
-    if (this.#over)
-      throw new InvalidUseError("the transaction cannot be used after its function has returned; await all work in the function");
   }
 
   /** The stored key. */
@@ -204,7 +197,7 @@ export class Attempt<V, K> {
   }
 
   async get(key: KeyInput<K>, options?: object): Promise<V | undefined> {
-    this.#throwIfOver();
+    this.calls.throwIfOver();
     GET_OPTIONS.check("tx.get", options);
     const name = this.nameOf(key);
     const coding = this.#coding.forOperation(options);
@@ -230,7 +223,7 @@ export class Attempt<V, K> {
 
   /** Like `get`, without a codec, and not for "read-committed". The bytes must not be modified. */
   async stored(key: KeyInput<K>): Promise<StoredEntry> {
-    this.#throwIfOver();
+    this.calls.throwIfOver();
     const name = this.nameOf(key);
     const write = this.#writes.get(name);
     if (write !== undefined) return { stored: write.stored, lifetime: write.options ?? {} };
@@ -241,7 +234,7 @@ export class Attempt<V, K> {
 
   /** Takes a read that the caller has made or assumes. The commit compares it like any other. */
   adopt(key: KeyInput<K>, kv: AdoptedRead | undefined): void {
-    this.#throwIfOver();
+    this.calls.throwIfOver();
     const name = this.nameOf(key);
     if (!this.#reads.has(name)) this.#reads.set(name, { key, stored: kv?.value, modRevision: kv?.modRevision ?? 0, lease: kv?.lease });
   }
@@ -254,7 +247,7 @@ export class Attempt<V, K> {
 
   /** Reads many keys with few requests, so that `stored` needs none. */
   async preload(keys: readonly KeyInput<K>[]): Promise<void> {
-    this.#throwIfOver();
+    this.calls.throwIfOver();
     const missing = keys.filter((key) => !this.knows(key));
     if (this.#revision === 0 && this.#first !== undefined) await this.#first;
     const first = this.#revision === 0 ? missing.shift() : undefined;
@@ -277,7 +270,7 @@ export class Attempt<V, K> {
 
   /** Like `range`, with the stored keys and without a codec. */
   async storedRange(key: KeyInput<K>, options: KeySelection<K>): Promise<[KeyString, Entry<V, K>][]> {
-    this.#throwIfOver();
+    this.calls.throwIfOver();
     const coding = this.#coding;
     const { end, fromKey, prefix = end === undefined && fromKey !== true } = options;
     const selection = { prefix, end, fromKey };
@@ -300,7 +293,7 @@ export class Attempt<V, K> {
 
   /** At least the first `count` stored keys with the prefix. It takes one comparison, so only a put among them is a conflict. */
   async firstKeys(key: KeyInput<K>, count: number): Promise<KeyString[]> {
-    this.#throwIfOver();
+    this.calls.throwIfOver();
     const selection = { prefix: true, end: undefined, fromKey: undefined };
     const { kvs, revision } = await this.#readRange(key, { ...selection, limit: count + this.#writes.size });
     this.#ranges.push({ key, selection, revision, length: 0 });
@@ -318,7 +311,7 @@ export class Attempt<V, K> {
    * the number of keys that the caller has read for it.
    */
   requireNoPuts(key: KeyInput<K>, end: KeyInput<K>, revision: number, length = 0): void {
-    this.#throwIfOver();
+    this.calls.throwIfOver();
     const [from, to] = [this.nameOf(key), this.nameOf(end)];
     const name = `${from.length} ${from}${to}`;
     if (!this.#unread.has(name)) this.#ranges.push({ key, selection: { end }, revision, length });
@@ -326,7 +319,7 @@ export class Attempt<V, K> {
   }
 
   async revision(key: KeyInput<K>): Promise<number> {
-    this.#throwIfOver();
+    this.calls.throwIfOver();
     return (await this.#read(this.nameOf(key), key)).modRevision;
   }
 
@@ -362,7 +355,7 @@ export class Attempt<V, K> {
   }
 
   put(key: KeyInput<K>, value: ValueInput<V>, options?: WriteOptions): void {
-    this.#throwIfOver();
+    this.calls.throwIfOver();
     // Encode now: the caller may mutate the value later, and reads must see what will be stored.
     const coding = this.#coding.forOperation(options);
     const name = keyStringOf(coding.key(key));
@@ -376,7 +369,7 @@ export class Attempt<V, K> {
 
   /** Like `put`, without a codec. It does not check the options. */
   putStored(key: KeyInput<K>, stored: Uint8Array, options: WriteOptions | undefined): void {
-    this.#throwIfOver();
+    this.calls.throwIfOver();
     const coded = this.#coding.values.takesBytes === true ? ({ ...options, codec: bytes } as WriteOptions) : options;
     this.#put(this.nameOf(key), { key, stored, options, operation: { op: "put", key, value: stored, options: coded } });
   }
@@ -392,14 +385,14 @@ export class Attempt<V, K> {
   }
 
   delete(key: KeyInput<K>): void {
-    this.#throwIfOver();
+    this.calls.throwIfOver();
     const name = this.nameOf(key);
     this.#readings.note(name, undefined);
     this.#writes.set(name, { key, operation: op.delete(key, { prefix: false }), stored: undefined });
   }
 
   do(...ops: readonly Op<never, never>[]): void {
-    this.#throwIfOver();
+    this.calls.throwIfOver();
     if (!ops.every((one) => typeof one?.op === "string"))
       throw new InvalidUseError("do takes operations; for a job, pass queue.addOp(value)");
     this.#extraOps.push(...ops);
@@ -431,9 +424,22 @@ export class Attempt<V, K> {
       const keys = this.#ranges.reduce((sum, { length }) => sum + length, 0);
       if (!isRpcError(error, "too-many-ops") || keys === 0 || conditions.length < ops.length) throw error;
       const needed = `stm needs ${conditions.length} conflict checks, of which ${keys} are keys of ranges`;
-      const problem = `${needed}, and the server allows fewer (--max-txn-ops, 128 by default)`;
+      const problem = `${needed}, and the server allows fewer (maxTxnOps or --max-txn-ops)`;
       throw Object.assign(new InvalidUseError(`${problem}; ${REMEDY}`), { cause: error });
     }
+  }
+
+  /** After a conflict. @throws InvalidUseError if the function has caused it, so that a retry would too */
+  requireOtherCause(): void {
+    if (this.outsideWrites.length === 0) return;
+    const names = [...this.#reads.keys(), ...(this.isolation === "serializable-snapshot" ? this.#writes.keys() : [])];
+    const ranges = this.#ranges.map(({ key, selection }) => contains(this.#coding.range(key, selection)));
+    const own = this.outsideWrites.find((keys) => names.some(contains(keys)) || ranges.some((has) => has(keyStringOf(keys.key))));
+    if (own === undefined) return;
+    throw new InvalidUseError(
+      `the function of the transaction has written ${this.#coding.nameOf(own.key)} through the client, which conflicts with the ` +
+        "transaction; only that write was stored; write through the function's argument, as in tx.put() or collection.in(tx).put()",
+    );
   }
 
   get #atOneRevision(): boolean {

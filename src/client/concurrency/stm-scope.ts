@@ -8,8 +8,6 @@ import { type AdoptedRead, ATTEMPT, type Attempt, type StoredEntry } from "./stm
 /** The argument of any `stm` function, whatever its codecs are. */
 export type AnyTransaction = Pick<Transaction, "do">;
 
-const lastCalls = new WeakMap<object, Promise<unknown>>();
-
 /** Its keys are relative to the recipe's client. */
 export class StmScope {
   readonly attempt: Attempt<unknown, unknown>;
@@ -31,11 +29,9 @@ export class StmScope {
     this.#namespaceLength = inner.length;
   }
 
-  /** Runs calls one after the other, so that those of a `Promise.all` see each other's writes. */
-  async inOrder<Result>(call: () => Promise<Result>): Promise<Result> {
-    const result = lastCalls.get(this.attempt)?.then(call, call) ?? call();
-    lastCalls.set(this.attempt, result);
-    return result;
+  /** Runs a recipe's call after the earlier ones. The transaction does not commit before its end. */
+  inOrder<Result>(call: () => Promise<Result>): Promise<Result> {
+    return this.attempt.calls.inOrder(call);
   }
 
   read(key: string): Promise<StoredEntry> {

@@ -18,6 +18,7 @@ import { StmConflictError } from "./errors.ts";
 import { Attempt, type Committer } from "./stm-attempt.ts";
 import { Fairness } from "./stm-fairness.ts";
 import { type Footprint, retryLocksOf } from "./stm-locks.ts";
+import { noteWrites } from "./stm-outside.ts";
 
 /**
  * - "serializable-snapshot": all reads see one revision. The transaction commits if no key that it
@@ -40,8 +41,8 @@ export interface StmOptions extends Pick<CallOptions, "signal" | "timeoutMs"> {
 export type WriteOptions = Pick<PutOptions, "lease" | "ttlSeconds" | "keepLease">;
 
 /**
- * The reads and writes of an STM transaction. Reads see the transaction's own writes. At most 128
- * keys can be written and 128 checked for conflicts.
+ * The reads and writes of an STM transaction. Reads see the transaction's own writes. The member's
+ * `maxTxnOps` limits the keys that are written, and those that are checked for conflicts.
  */
 export interface Transaction<V = string, K = string> {
   /** Returns the value, or undefined if the key does not exist. */
@@ -103,7 +104,8 @@ const CONFLICTS_BEFORE_BACKOFF = 3;
 
 /**
  * Runs `fn` as a transaction and retries it on conflicts. `fn` must have no side effects except
- * through its argument. If it throws, nothing is written.
+ * through its argument. If it throws, or returns before all its calls have ended, nothing is
+ * written.
  *
  * If `mayHaveHappened` is true for a rejection, the commit may have been applied. `fn` is not run
  * again in that case.
@@ -146,16 +148,16 @@ export async function runUntilCommitted<V, K, T>(
       let release: (() => void) | undefined;
       try {
         if (footprint !== undefined) release = await retryLocksOf(client).take(footprint, deadline.signal);
-        value = await fn(attempt.transaction());
-        // The commit would not include later writes.
-        attempt.end();
+        value = await noteWrites(client.caller, attempt.outsideWrites, () => fn(attempt.transaction()));
+        await attempt.calls.requireAllAwaited();
         const pause = fairness.pauseOf(attempt.written);
         if (pause !== undefined) await pause;
         committed = await attempt.commit(committer);
+        if (committed === undefined) attempt.requireOtherCause();
       } catch (error) {
         if (!attempt.restartsAfter(error)) throw deadline.error ?? error;
       } finally {
-        attempt.end();
+        attempt.calls.end();
         release?.();
       }
       if (committed !== undefined) {

@@ -1,6 +1,7 @@
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import { stm, type Transaction } from "../../../src/client/concurrency/index.ts";
-import { op } from "../../../src/client/index.ts";
+import { z } from "zod";
+import { Collection, Counter, DuplicateError, type Job, stm, type Transaction, WorkQueue } from "../../../src/client/concurrency/index.ts";
+import { compare, op } from "../../../src/client/index.ts";
 import { startTestCluster, useTestEtcd } from "../../../src/testing/index.ts";
 import { eventually } from "../../support/waiting.ts";
 import { failureOf, faultyClient } from "./support.ts";
@@ -112,5 +113,149 @@ describe("retries", { timeout: 30_000 }, () => {
     expect(overtaken.attempts).toBe(2);
     const own = stm(client, (tx) => tx.get("a").then(() => client.get("a", { revision: 1 })), { attemptsMax: 3 });
     expect((await failureOf(own)).reason).toBe("compacted");
+  });
+});
+
+const NOT_AWAITED = { reason: "invalid-use", message: expect.stringContaining("nothing was written") };
+let names = 0;
+
+/** A new namespace with the key "a", and a collection with the record "day". */
+async function shop() {
+  const client = etcd().client.namespace(`shop-${names++}/`);
+  const schema = z.object({ id: z.string(), code: z.string(), door: z.string().optional(), seats: z.number().default(1) });
+  const indexes = { code: { key: "code", unique: true }, door: { key: "door", unique: true } } as const;
+  const bookings = new Collection(client, "bookings", { schema, id: ({ id }) => id, indexes });
+  await client.put("a", "0");
+  await bookings.create({ id: "day", code: "d" });
+  await bookings.indexed();
+  return { client, bookings, counter: new Counter(client, "n"), schema };
+}
+type Shop = Awaited<ReturnType<typeof shop>>;
+
+describe("a missing await", () => {
+  const load = async (tx: Transaction): Promise<unknown> => await tx.get("a");
+  const later = async (tx: Transaction): Promise<void> => {
+    for (let level = 0; level < 20; level++) await load(tx);
+    tx.put("b", "");
+  };
+
+  it.each<[string, (tx: Transaction, shop: Shop) => Promise<unknown>]>([
+    ["a put of a record", (tx, { bookings }) => bookings.in(tx).put({ id: "noon", code: "n", seats: 1 })],
+    ["an addition", (tx, { counter }) => counter.addIn(tx, 1)],
+    ["a function that reads a key", (tx) => tx.get("b").then(() => tx.put("b", ""))],
+    ["a function that reads a range", (tx) => tx.range("b").then(() => tx.put("b", ""))],
+    ["a function that needs no further request", later],
+    [
+      "a function between two calls",
+      (tx) =>
+        Array.from({ length: 50 })
+          .reduce<Promise<unknown>>((last) => last.then(), Promise.resolve())
+          .then(() => tx.put("b", "")),
+    ],
+  ])("of %s commits nothing", async (_, start) => {
+    const parts = await shop();
+    const writing = stm(parts.client, async (tx) => {
+      await load(tx);
+      await parts.bookings.in(tx).delete("day");
+      start(tx, parts).catch(() => undefined);
+    });
+    expect(await failureOf(writing)).toMatchObject(NOT_AWAITED);
+    expect(await parts.bookings.get("day")).toBeDefined();
+  });
+
+  it("of a write that has already failed commits nothing, and reports that failure", async () => {
+    const { client, bookings } = await shop();
+    const writing = stm(client, async (tx) => {
+      void bookings.in(tx).create({ id: "noon", code: "d" });
+      await bookings.in(tx).delete("day");
+    });
+    expect(await failureOf(writing)).toBeInstanceOf(DuplicateError);
+    expect(await bookings.get("day")).toBeDefined();
+  });
+
+  it("is not assumed if the function handles a failure", async () => {
+    const { client, bookings } = await shop();
+    await bookings.create({ id: "night", code: "n", door: "1" });
+    for (const taken of [{ code: "d" }, { code: "d", door: "2" }, { code: "x", door: "1" }, { code: "d", door: "1" }]) {
+      const { value } = await stm(client, async (tx) => {
+        tx.put("a", "tried");
+        return bookings
+          .in(tx)
+          .create({ id: "noon", ...taken })
+          .catch((error: unknown) => error);
+      });
+      expect(value).toBeInstanceOf(DuplicateError);
+    }
+    expect(await client.get("a")).toMatchObject({ value: "tried" });
+  });
+
+  it.each<[string, (job: Job, shop: Shop) => unknown, string | undefined]>([
+    ["in finishWith", (job, { bookings }) => job.finishWith((tx) => void bookings.in(tx).delete("day")), "nothing was written"],
+    ["of finishWith", (job, { bookings }) => void job.finishWith((tx) => bookings.in(tx).delete("day")), undefined],
+    [
+      "of a finishWith that fails",
+      (job, { bookings }) => void job.finishWith((tx) => bookings.in(tx).create({ id: "day", code: "x" })),
+      "day",
+    ],
+  ])("%s ends the job only together with its writes", async (_, handle, message) => {
+    const parts = await shop();
+    const errors: unknown[] = [];
+    const queue = new WorkQueue(parts.client, "mails", { attempts: 1, onError: (error) => errors.push(error) });
+    await queue.add("job");
+    await using _worker = await queue.work((job) => handle(job, parts));
+    const dead = message === undefined ? 0 : 1;
+    await eventually("the job has ended", async () => expect(await queue.counts()).toMatchObject({ waiting: 0, active: 0, dead }));
+    expect((await parts.bookings.get("day")) !== undefined).toBe(dead === 1);
+    expect(errors.map(String)).toEqual(message === undefined ? [] : [expect.stringContaining(message)]);
+  });
+});
+
+describe("a write through the client", () => {
+  it.each<[string, (tx: Transaction, shop: Shop) => Promise<unknown>, (shop: Shop) => Promise<unknown>]>([
+    ["a key that was read", (tx) => tx.get("a"), ({ client }) => client.put("a", "1")],
+    ["a key that is written", (tx) => tx.get("c"), ({ client }) => client.put("b", "1")],
+    ["a range that was read", (tx) => tx.range("a"), ({ client }) => client.put("a/1", "")],
+    ["a prefix", (tx) => tx.get("a"), ({ client }) => client.delete("", { prefix: true })],
+    [
+      "a record",
+      (tx, { bookings }) => bookings.in(tx).get("day"),
+      ({ bookings }) => bookings.update("day", (day) => ({ ...day, seats: day.seats + 1 })),
+    ],
+    ["a counter", (tx, { counter }) => counter.addIn(tx, 1), ({ counter }) => counter.add(1)],
+  ])("to %s ends the transaction after one run", async (_, read, write) => {
+    const parts = await shop();
+    let runs = 0;
+    const run = async (tx: Transaction): Promise<void> => {
+      runs += 1;
+      await read(tx, parts);
+      await write(parts);
+      tx.put("b", "2");
+    };
+    const error = await failureOf(stm(parts.client, run, { attemptsMax: 3 }));
+    expect([runs, error]).toMatchObject([1, { reason: "invalid-use", message: expect.stringContaining("through the client") }]);
+  });
+
+  it("is retried if it is another task's, has had no effect, or goes to another key", async () => {
+    const { client } = await shop();
+    const [hasRead, rival] = [Promise.withResolvers<void>(), Promise.withResolvers<unknown>()];
+    rival.resolve(hasRead.promise.then(() => client.put("a", "1")));
+    const { attempts } = await stm(client, async (tx) => {
+      tx.put("b", `${await tx.get("a")}`);
+      await client.put("log", "");
+      await client.txn().if(compare.exists("none")).do(op.put("a", "2")).commit();
+      hasRead.resolve();
+      await rival.promise;
+    });
+    expect([attempts, (await client.get("b"))?.value]).toEqual([2, "1"]);
+  });
+
+  it("is not that of a backfill which the function has started", async () => {
+    const { client, schema } = await shop();
+    const bookings = new Collection(client, "bookings", { schema, id: ({ id }) => id, indexes: { seats: { key: "seats" } } });
+    const { attempts } = await stm(client, async (tx) => {
+      await bookings.in(tx).update("day", (day) => ({ ...day, seats: 2 }));
+      await bookings.indexed();
+    });
+    expect(attempts).toBe(2);
   });
 });

@@ -9,6 +9,7 @@ import { isDeadlineExceeded } from "../../errors.ts";
 import { op } from "../../txn.ts";
 import { DuplicateError, IndexNotReadyError } from "../errors.ts";
 import type { WaitOptions } from "../session.ts";
+import { outsideStm } from "../stm-outside.ts";
 import type { AnyTransaction } from "../stm-scope.ts";
 import { Batches } from "./batches.ts";
 import { endOf, type Index } from "./layout.ts";
@@ -61,7 +62,7 @@ export class Backfill<T> {
 
   /** Resolves with whether this run has passed the last record. */
   run(index: Index): Promise<boolean> {
-    const running = this.#running.get(index) ?? this.#complete(index).finally(() => this.#running.delete(index));
+    const running = this.#running.get(index) ?? outsideStm(() => this.#complete(index)).finally(() => this.#running.delete(index));
     this.#running.set(index, running);
     return running;
   }

@@ -186,7 +186,9 @@ export class RecordWrites<T> {
       const held = current.stored === undefined ? [] : this.#stored.entriesOf(index, id, current.stored);
       for (const entry of entries[at] ?? []) if (!held.includes(entry)) claims.push(this.unique.claim(index, entry, registered));
     }
-    if (claims.length > 0) await Promise.all(claims);
+    // A caller may handle the error and commit, so no claim may still be running then.
+    if (claims.length > 1) await Promise.allSettled(claims);
+    for (const claim of claims) await claim;
     const marks = registered.filter((index) => !(index instanceof StoredIndex)).map(({ pending }) => pending + id);
 
     const { lease, ttlSeconds, keepLease } = options ?? {};

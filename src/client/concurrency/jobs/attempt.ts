@@ -6,6 +6,7 @@ import { type Compare, compare, type Op, op } from "../../txn.ts";
 import { JobLostError } from "../errors.ts";
 import { untilAnswered } from "../outages.ts";
 import { runUntilCommitted, type Transaction } from "../stm.ts";
+import { Calls } from "../stm-calls.ts";
 import type { ActiveJob } from "./layout.ts";
 import { ABORTED, type ClaimEnd, type JobPolicy } from "./policy.ts";
 import { isPostponement } from "./retry-errors.ts";
@@ -80,6 +81,8 @@ export class Attempt<V, K> {
   #resolve: ((outcome: Outcome) => void) | undefined;
   /** Settles when the last call of `finishIf` has. It never rejects. */
   #finishing: Promise<unknown> | undefined;
+  /** The calls of `finishWith`. */
+  #transactions: Calls | undefined;
   #finished = false;
   /** Set if the last call of `finishIf` did not commit. */
   #unfinished: Outcome | undefined;
@@ -169,8 +172,10 @@ export class Attempt<V, K> {
     return result;
   }
 
-  async finishWith<T>(fn: (transaction: Transaction<V, K>) => Promise<T> | T): Promise<T> {
-    return (await runUntilCommitted(this.#host.client, fn, {}, (conditions, ops) => this.finishIf(conditions, ops))).value;
+  finishWith<T>(fn: (transaction: Transaction<V, K>) => Promise<T> | T): Promise<T> {
+    const transaction = runUntilCommitted(this.#host.client, fn, {}, (conditions, ops) => this.finishIf(conditions, ops));
+    this.#transactions ??= new Calls();
+    return this.#transactions.track(transaction.then(({ value }) => value));
   }
 
   async #commit(conditions: readonly Compare<V, K>[], ops: readonly Op<V, K>[]): Promise<boolean> {
@@ -195,6 +200,8 @@ export class Attempt<V, K> {
   async #call(handler: (attempt: Attempt<V, K>) => unknown): Promise<void> {
     try {
       await handler(this);
+      // The job must not end without a transaction that the handler has not awaited.
+      if (this.#transactions !== undefined) await this.#transactions.settle();
       this.#end(SUCCEEDED);
     } catch (error) {
       this.#end(this.#outcomeOf(error));

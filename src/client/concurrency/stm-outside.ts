@@ -1,0 +1,71 @@
+/**
+ * Notes the writes that an `stm` function makes through its client instead of its transaction. If
+ * one of them changes a key that the commit compares, every attempt has a conflict and repeats it.
+ * Browsers cannot see such writes, because they have no `AsyncLocalStorage`.
+ */
+import type { DeleteRangeRequest, PutRequest, TxnRequest, TxnResponse } from "../../api/index.ts";
+import { EMPTY_BYTES } from "../../base/bytes/bytes.ts";
+import { builtin } from "../../base/system/builtin.ts";
+import type { KeyRange } from "../coding.ts";
+import type { Caller, Interceptor } from "../retrying-caller.ts";
+
+const WRITES_MAX = 10_000;
+
+interface Run {
+  readonly caller: Caller;
+  readonly writes: KeyRange[];
+  /** Timers and connections inherit the context, and can outlive the function. */
+  isOver: boolean;
+}
+
+interface Context {
+  run<Result>(run: Run | undefined, body: () => Result): Result;
+  getStore(): Run | undefined;
+}
+
+const hooks = builtin<{ readonly AsyncLocalStorage: new () => Context }>("node:async_hooks");
+const context = hooks && new hooks.AsyncLocalStorage();
+
+/** Calls `fn`, and adds the keys that it writes through `caller` to `writes`. */
+export async function noteWrites<Result>(caller: Caller, writes: KeyRange[], fn: () => Result | Promise<Result>): Promise<Result> {
+  if (context === undefined) return fn();
+  caller.interceptor = intercept;
+  const run: Run = { caller, writes, isOver: false };
+  try {
+    return await context.run(run, fn);
+  } finally {
+    run.isOver = true;
+  }
+}
+
+/** For work that an `stm` function may start, but that is not its own. */
+export function outsideStm<Result>(work: () => Result): Result {
+  return context === undefined ? work() : context.run(undefined, work);
+}
+
+const intercept: Interceptor = (caller, method, request, send) => {
+  const run = context?.getStore();
+  if (run === undefined || run.isOver) return send();
+  // An embedded member would pass the context on to the callbacks of watches.
+  const sent = outsideStm(send);
+  if (run.caller !== caller || !["Put", "DeleteRange", "Txn"].includes(method.name)) return sent;
+  return sent.then((response) => {
+    if (run.writes.length < WRITES_MAX)
+      run.writes.push(
+        ...(method.name === "Txn" ? writesOf(request as TxnRequest, response as TxnResponse) : [keysOf(request as PutRequest)]),
+      );
+    return response;
+  });
+};
+
+function keysOf(request: PutRequest | DeleteRangeRequest): KeyRange {
+  return { key: request.key, rangeEnd: "rangeEnd" in request ? request.rangeEnd : EMPTY_BYTES };
+}
+
+/** Those of the branches that ran. */
+function writesOf(request: TxnRequest, response: TxnResponse): KeyRange[] {
+  return (response.succeeded ? request.success : request.failure).flatMap(({ requestPut, requestDeleteRange, requestTxn }, at) => {
+    const [write, nested] = [requestPut ?? requestDeleteRange, response.responses[at]?.responseTxn];
+    return write ? [keysOf(write)] : requestTxn && nested ? writesOf(requestTxn, nested) : [];
+  });
+}
