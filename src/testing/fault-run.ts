@@ -27,6 +27,8 @@ export interface FaultRunOptions<T> {
   readonly settleMs?: number | undefined;
   /** The kinds of faults to inject. Default: all. */
   readonly faults?: readonly FaultKind[] | undefined;
+  /** The members' limit on the operations of a transaction. Default 128; `joinCluster` has 1024. */
+  readonly maxTxnOps?: number | undefined;
   /** The program under test. It should run until `run.signal` is aborted, and then finish. */
   readonly body: (run: FaultRun) => Promise<T>;
   /** @internal */
@@ -88,6 +90,7 @@ const OPTIONS = new OptionNames<FaultRunOptions<unknown>>({
   durationMs: true,
   settleMs: true,
   faults: true,
+  maxTxnOps: true,
   body: true,
   world: true,
 });
@@ -116,7 +119,7 @@ async function runOnce<T>(options: FaultRunOptions<T>): Promise<FaultRunResult<T
   if (!Number.isSafeInteger(seed)) throw new Error(`seed must be an integer, not ${seed}`);
   if (!Number.isInteger(members) || members < 1) throw new Error(`members must be an integer of at least 1, not ${members}`);
   for (const kind of faults) checkValue("a fault", kind, choice(FAULT_KINDS));
-  const world = new World(seed, members, options.world);
+  const world = new World(seed, members, { ...options.world, maxTxnOps: options.maxTxnOps });
   const release = takeGlobals(world.clock, seededRandom(BigInt(seed) ^ 0xc4a7ce5n));
   const failed = (what: string, cause: unknown): FaultRunError => new FaultRunError({ seed, faults: world.events, what }, { cause });
   try {

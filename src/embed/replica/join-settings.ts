@@ -22,6 +22,8 @@ const PORT_MAX = 65_535;
 const BOOTSTRAP_EXPECT = 3;
 /** Replicas are scaled down without notice, so autopilot removes those that stay away. */
 const MIN_VOTERS = 3;
+/** A record takes an operation for each index, so etcd's 128 fit only a dozen bookings with their jobs. */
+const DEFAULTS: EtcdConfig = { dataDir: "default.etcd", autopilot: true, console: "auto", maxTxnOps: 1024 };
 const DEAD_AFTER_MS = 30_000;
 /** Autopilot accepts no shorter threshold. */
 const DEAD_AFTER_ELECTIONS = 10;
@@ -89,7 +91,7 @@ export function readJoinSettings(input: JoinConfig, options: JoinOptions): JoinS
   }
   if (problems.length > 0) throw new ConfigError(problems);
 
-  const config = withDefaults({ dataDir: "default.etcd", autopilot: true, console: "auto", clusterSecret: secrets?.toString() }, rest);
+  const config = withDefaults({ ...DEFAULTS, clusterSecret: secrets?.toString() }, rest);
   // The real address is not known yet, but every other mistake can be reported now.
   const sample = peers === undefined ? undefined : { url: withAddress(peers.first, { host: "127.0.0.1" }), listenHost: "127.0.0.1" };
   const resolved = resolveConfig(memberConfig(config, sample));

@@ -60,9 +60,10 @@ interface Route {
   readonly hasFaults: boolean;
 }
 
-/** What holdfast's own tests vary. */
+/** Apart from `maxTxnOps`, only holdfast's own tests vary these. */
 export interface WorldOptions {
   readonly autoCompactionRetention?: string;
+  readonly maxTxnOps?: number | undefined;
   /** The real event-loop iterations before time advances. Default 1. */
   readonly iterationsPerEvent?: number;
   /** Default: all members, without encoding. */
@@ -268,6 +269,7 @@ export class World {
       heartbeatInterval: HEARTBEAT_MS,
       electionTimeout: ELECTION_MS,
       autoCompactionRetention: this.#options.autoCompactionRetention,
+      maxTxnOps: this.#options.maxTxnOps,
       transport: this.#network.transport(),
     });
     return { ...server, limits: { ...server.limits, walSegmentBytes: SEGMENT_BYTES } };

@@ -173,8 +173,8 @@ describe("a time", { timeout: 60_000 }, () => {
     await expect(events.put({ id: 1, at: stored })).rejects.toMatchObject(invalidUse("whole millisecond"));
     await client.put(events.prefix + keyPath(day(1)), JSON.stringify({ id: 1, at: stored }));
     for (const at of [first, other]) {
-      for (const write of [events.put, events.create])
-        await expect(write.call(events, { id: 2, at })).rejects.toMatchObject(invalidUse("whole millisecond"));
+      for (const write of ["put", "create"] as const)
+        await expect(events[write]({ id: 2, at })).rejects.toMatchObject(invalidUse("whole millisecond"));
       const calls = [events.get(at), events.update(at, (one) => one), events.touch(at, { ttlSeconds: 9 }), events.delete(at)];
       expect([await Promise.all(calls), (await stm(client, (tx) => events.in(tx).get(at))).value]).toEqual([
         [undefined, undefined, false, false],

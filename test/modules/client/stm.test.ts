@@ -1,8 +1,8 @@
-import { afterAll, beforeAll, describe, expect, it } from "vitest";
+import { afterAll, beforeAll, describe, expect, expectTypeOf, it } from "vitest";
 import { z } from "zod";
 import { Collection, Counter, DuplicateError, type Job, stm, type Transaction, WorkQueue } from "../../../src/client/concurrency/index.ts";
 import { compare, op } from "../../../src/client/index.ts";
-import { startTestCluster, useTestEtcd } from "../../../src/testing/index.ts";
+import { faultRun, startTestCluster, useTestEtcd } from "../../../src/testing/index.ts";
 import { eventually } from "../../support/waiting.ts";
 import { failureOf, faultyClient } from "./support.ts";
 
@@ -195,7 +195,7 @@ describe("a missing await", () => {
     [
       "of a finishWith that fails",
       (job, { bookings }) => void job.finishWith((tx) => bookings.in(tx).create({ id: "day", code: "x" })),
-      "day",
+      "already has a record",
     ],
   ])("%s ends the job only together with its writes", async (_, handle, message) => {
     const parts = await shop();
@@ -258,4 +258,33 @@ describe("a write through the client", () => {
     });
     expect(attempts).toBe(2);
   });
+});
+
+it("create takes the schema's input, and returns the stored record", async () => {
+  const { client, bookings } = await shop();
+  const created = await bookings.create({ id: "noon", code: "n" });
+  expectTypeOf(created.seats).toEqualTypeOf<number>();
+  const { value } = await stm(client, (tx) => bookings.in(tx).create({ id: "night", code: "x" }));
+  expect([created, value]).toEqual([{ id: "noon", code: "n", seats: 1 }, await bookings.get("night")]);
+  // @ts-expect-error The code has no default.
+  await expect(bookings.create({ id: "none" })).rejects.toMatchObject({ reason: "invalid-use" });
+});
+
+it.each([
+  [undefined, "too-many-ops"],
+  [1024, "committed"],
+])("faultRun has maxTxnOps %s", async (maxTxnOps, outcome) => {
+  const write = (tx: Transaction): string => {
+    for (let at = 0; at < 200; at++) tx.put(`k${at}`, "");
+    return "committed";
+  };
+  const { value } = await faultRun({
+    ...{ seed: 1, faults: [], durationMs: 1, maxTxnOps },
+    body: (run) =>
+      stm(run.client(), write).then(
+        (result) => result.value,
+        (error) => error.reason,
+      ),
+  });
+  expect(value).toBe(outcome);
 });

@@ -2,6 +2,7 @@
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, it } from "vitest";
+import { op } from "../../../src/client/index.ts";
 import type { JoinConfig, Replica } from "../../../src/index.ts";
 import { issueClientCertificate } from "../../../src/net/tls/secret/client.ts";
 import { prepareBuild } from "../../support/built.ts";
@@ -75,6 +76,20 @@ it.each<JoinConfig>([{ secret }, { clusterSecret: secret }, { peerAutoTls: true 
 it("accepts a secret that protects the client port of a store on one machine", async () => {
   const deployment = await Deployment.create();
   expect((await deployment.join({ secret, listenClientUrls: `http://${deployment.address(0)}` })).status).toBe("ready");
+});
+
+it.each([
+  [1024, {}],
+  [128, { maxTxnOps: 128 }],
+])("allows %i operations in a transaction with %j", async (most, config) => {
+  const { client } = await (await Deployment.create()).join(config);
+  const put = (length: number) =>
+    client
+      .txn()
+      .do(...Array.from({ length }, (_, at) => op.put(`k${at}`, "")))
+      .commit();
+  await expect(put(most + 1)).rejects.toMatchObject({ reason: "too-many-ops" });
+  expect((await put(most)).succeeded).toBe(true);
 });
 
 it("rejects an empty replica whose list is one other peer, whether or not that runs", LONG, async () => {

@@ -54,8 +54,9 @@ const WRITE_OPTIONS = new OptionNames<WriteOptions & WaitOptions>({ ...WRITE_NAM
 /**
  * Records of one type, found by their ID or by indexes. Every write keeps all registered indexes
  * exact, also those that its program does not declare. A new index is filled in the background.
+ * A put also takes the schema's `Input`, which may lack the fields that have a default.
  */
-export class Collection<T, Id extends KeyParts = KeyParts, const Indexes extends IndexDefinitions<T> = IndexDefinitions<T>> {
+export class Collection<T, Id extends KeyParts = KeyParts, const Indexes extends IndexDefinitions<T> = IndexDefinitions<T>, Input = T> {
   /**
    * The prefix of the records' keys, for watches and views. Each key ends with the `keyPath` of its
    * ID.
@@ -67,17 +68,17 @@ export class Collection<T, Id extends KeyParts = KeyParts, const Indexes extends
   readonly #inside = new WeakMap<AnyTransaction, RecordTransaction<T>>();
 
   /** Sends no request. @throws InvalidUseError */
-  constructor(client: Pick<EtcdClient, "text">, name: string, options: CollectionOptions<T, Id, Indexes>) {
+  constructor(client: Pick<EtcdClient, "text">, name: string, options: CollectionOptions<T, Id, Indexes, Input>) {
     this.#stored = new Stored(client.text().withValues(bytes), new Layout(name, options));
     this.#services = { stored: this.#stored, backfill: new Backfill(this.#stored) };
     this.prefix = this.#stored.layout.records;
   }
 
   /** The collection inside an `stm` function, whose writes commit together. */
-  in(transaction: AnyTransaction): CollectionTransaction<T, Id, Indexes> {
+  in(transaction: AnyTransaction): CollectionTransaction<T, Id, Indexes, Input> {
     const records = this.#inside.get(transaction) ?? new RecordTransaction(this.#services, transaction);
     this.#inside.set(transaction, records);
-    return records as CollectionTransaction<T, Id, Indexes>;
+    return records as CollectionTransaction<T, Id, Indexes, Input>;
   }
 
   /** @throws UndecodableError */
@@ -170,7 +171,7 @@ export class Collection<T, Id extends KeyParts = KeyParts, const Indexes extends
    * Creates or replaces a record. Without options it has no TTL.
    * @throws DuplicateError, IndexNotReadyError
    */
-  put(record: T, options?: WriteOptions & WaitOptions): Promise<void> {
+  put(record: T | Input, options?: WriteOptions & WaitOptions): Promise<void> {
     return this.#write("put", options, (records, lifetime) => records.put(record, lifetime));
   }
 
@@ -178,7 +179,7 @@ export class Collection<T, Id extends KeyParts = KeyParts, const Indexes extends
    * Like {@link put}, unless a record has the ID.
    * @throws RecordExistsError, DuplicateError, IndexNotReadyError
    */
-  create(record: T, options?: Omit<WriteOptions, "keepLease"> & WaitOptions): Promise<void> {
+  create(record: T | Input, options?: Omit<WriteOptions, "keepLease"> & WaitOptions): Promise<T> {
     return this.#write("create", options, (records, lifetime) => records.create(record, lifetime));
   }
 
@@ -188,13 +189,13 @@ export class Collection<T, Id extends KeyParts = KeyParts, const Indexes extends
    * @throws DuplicateError, InvalidUseError, IndexNotReadyError. The message of the first two has
    * the position of the rejected record.
    */
-  async putAll(records: Iterable<T> | AsyncIterable<T>, options: WriteOptions & WaitOptions = {}): Promise<number> {
+  async putAll(records: Iterable<T | Input> | AsyncIterable<T | Input>, options: WriteOptions & WaitOptions = {}): Promise<number> {
     if (typeof records !== "object" || records === null || !(Symbol.iterator in records || Symbol.asyncIterator in records))
       throw new InvalidUseError("putAll needs an array of records, or another iterable");
     const run = ({ signal }: Deadline): Promise<number> => {
       const { lease, ttlSeconds, keepLease, timeoutMs } = options;
       checkOneLease(options);
-      return putAll(this.#services, records, { lease, ttlSeconds, keepLease }, { signal, timeoutMs });
+      return putAll(this.#services, records as Iterable<T> | AsyncIterable<T>, { lease, ttlSeconds, keepLease }, { signal, timeoutMs });
     };
     return this.#within("putAll", options, run, WRITE_OPTIONS);
   }
@@ -325,13 +326,13 @@ export class Collection<T, Id extends KeyParts = KeyParts, const Indexes extends
   async #write<Result>(
     call: string,
     options: (WriteOptions & WaitOptions) | undefined,
-    write: (records: CollectionTransaction<T, Id, Indexes>, lifetime: WriteOptions) => Promise<Result>,
+    write: (records: CollectionTransaction<T, Id, Indexes, Input>, lifetime: WriteOptions) => Promise<Result>,
   ): Promise<Result> {
     WRITE_OPTIONS.check(call, options);
     const { signal, timeoutMs, lease, ttlSeconds, keepLease } = options ?? {};
     let notReady: IndexNotReadyError | undefined;
     const run = async (transaction: AnyTransaction): Promise<Result> => {
-      const records = new RecordTransaction(this.#services, transaction, timeoutMs) as CollectionTransaction<T, Id, Indexes>;
+      const records = new RecordTransaction(this.#services, transaction, timeoutMs) as CollectionTransaction<T, Id, Indexes, Input>;
       try {
         return await write(records, { lease, ttlSeconds, keepLease });
       } catch (error) {

@@ -118,7 +118,7 @@ export class Layout<T> {
   readonly indexes: readonly Index[];
 
   /** @throws InvalidUseError */
-  constructor(name: string, options: CollectionOptions<T, KeyParts, object>) {
+  constructor(name: string, options: CollectionOptions<T, KeyParts, object, unknown>) {
     checkValue("a collection's name", name, NAME);
     OPTIONS.check("Collection", options);
     checkValue("id", options?.id, FUNCTION);

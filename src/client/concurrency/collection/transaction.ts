@@ -55,7 +55,7 @@ export class RecordTransaction<T> {
     });
   }
 
-  create(record: T, options?: WriteOptions): Promise<void> {
+  create(record: T, options?: WriteOptions): Promise<T> {
     return this.#writes.scope.inOrder(async () => {
       checked("create", options);
       const prepared = prepare(this.#stored, record);
@@ -63,6 +63,7 @@ export class RecordTransaction<T> {
       if (this.#stored.hasId(await this.#writes.value(prepared.id), prepared.parts))
         throw new RecordExistsError({ collection: this.#stored.layout.name, id: partsIn(prepared.id) });
       await this.#writes.put(prepared, options);
+      return prepared.record;
     });
   }
 

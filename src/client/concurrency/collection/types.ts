@@ -82,9 +82,9 @@ export interface MultiKeyIndexDefinition<T> extends Pick<IndexDefinition<T>, "un
 
 export type IndexDefinitions<T> = Readonly<Record<string, IndexDefinition<T> | MultiKeyIndexDefinition<T>>>;
 
-export interface CollectionOptions<T, Id, Indexes> {
+export interface CollectionOptions<T, Id, Indexes, Input = T> {
   /** Validates each record, which is stored as JSON. Pass either this or `codec`. */
-  readonly schema?: StandardSchema<unknown, T> | undefined;
+  readonly schema?: StandardSchema<Input, T> | StandardSchema<unknown, T> | undefined;
   /** Encodes each record, such as `json<User>()`. */
   readonly codec?: Codec<T> | undefined;
   /** It must not change once records are stored. */
@@ -257,24 +257,26 @@ export interface BulkResult {
 }
 
 /** A collection inside `stm`. Await every call. */
-export interface CollectionTransaction<T, Id, Indexes> {
+export interface CollectionTransaction<T, Id, Indexes, Input = T> {
   /** @throws UndecodableError */
   get(id: Id): Promise<T | undefined>;
   /** @throws DuplicateError if records from before the index share the key */
   getBy<Name extends UniqueIndex<Indexes>>(index: Name, key: IndexKey<T, Indexes[Name]>): Promise<T | undefined>;
   /**
    * Returns the records of a selection in order, with the transaction's own writes. The transaction
-   * runs again if a record enters, leaves or changes there. Each takes one of its 128 conflict
-   * checks.
+   * runs again if a record enters, leaves or changes there. Each takes one conflict check.
    * @throws UndecodableError, IndexNotReadyError
    */
   range<const Given extends RecordRangeOptions<keyof Indexes & string>>(
     selection: CheckedSelection<Given, Id, KeysByIndex<T, Indexes>, undefined, RecordRangeOptions>,
   ): Promise<T[]>;
-  /** Like `put`, unless a record has the ID. @throws RecordExistsError, DuplicateError */
-  create(record: T, options?: Omit<WriteOptions, "keepLease">): Promise<void>;
+  /**
+   * Like `put`, unless a record has the ID. Returns the record as a read would.
+   * @throws RecordExistsError, DuplicateError
+   */
+  create(record: T | Input, options?: Omit<WriteOptions, "keepLease">): Promise<T>;
   /** Creates or replaces a record. Without options it has no TTL. @throws DuplicateError */
-  put(record: T, options?: WriteOptions): Promise<void>;
+  put(record: T | Input, options?: WriteOptions): Promise<void>;
   /**
    * Replaces a record with the function's result, and returns it. Returns undefined if there is no
    * such record. Without options it keeps its TTL. @throws DuplicateError

@@ -100,15 +100,18 @@ export async function latestDeletions(keys: readonly DeletedKey[]): Promise<Dele
   return keys.map((key) => latest.get(key.last.key) ?? key);
 }
 
+/** The default of `--max-txn-ops`. The leader may have it, although this member allows more. */
+const OPS_MAX = 128;
+
 /** Splits keys into batches that fit in one transaction, leaving a margin for encoding overhead. */
 function* batches(keys: readonly DeletedKey[]): Generator<readonly DeletedKey[]> {
-  const limits = about.value?.limits ?? { txnOps: 128, requestBytes: 1_500_000 };
+  const limits = about.value?.limits ?? { txnOps: OPS_MAX, requestBytes: 1_500_000 };
   const bytesMax = limits.requestBytes * 0.6;
   let batch: DeletedKey[] = [];
   let bytes = 0;
   for (const key of keys) {
     const own = key.last.size + key.last.key.length * 2 + 64;
-    if (batch.length > 0 && (batch.length >= limits.txnOps || bytes + own > bytesMax)) {
+    if (batch.length > 0 && (batch.length >= Math.min(limits.txnOps, OPS_MAX) || bytes + own > bytesMax)) {
       yield batch;
       batch = [];
       bytes = 0;
