@@ -42,7 +42,7 @@ export const COLLECTION_MUTANTS: readonly Mutant[] = [
   {
     name: "concurrent-puts-of-a-transaction-overlap",
     breaks: "the concurrent puts of one transaction see each other",
-    edits: [{ file: "src/client/concurrency/stm-scope.ts", from: "lastCalls.set(this.attempt, result);", to: "" }],
+    edits: [{ file: "src/client/concurrency/stm-calls.ts", from: "this.#last = result;", to: "" }],
   },
   {
     name: "read-trusts-a-stale-entry",
