@@ -5,6 +5,7 @@ export * from "./deadline-lease-id.ts";
 export { EncodedRange, encodedRangeIn, type RangeRest } from "./encoded-range.ts";
 export * from "./gen/index.ts";
 export * from "./json.ts";
+export { removeLimitRequest, setLimitRequest } from "./limit-requests.ts";
 export { hasLongReads, isLongRead } from "./long-reads.ts";
 export { encodePieces, isLarge, isSlowToEncode, printPieces } from "./pieces.ts";
 export { REPEATABLE } from "./repeatable.ts";

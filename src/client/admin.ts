@@ -2,7 +2,7 @@
 
 import * as api from "../api/index.ts";
 import { concatBytes, utf8Bytes } from "../base/bytes/bytes.ts";
-import { LIMITS_FOLDER, type PrefixLimit } from "../base/prefix-limit.ts";
+import type { LimitSetting } from "../base/prefix-limit.ts";
 import { SELECTION_NAMES } from "./call-options.ts";
 import { isBytes, type KeyRange, type KeySelection } from "./coding.ts";
 import { type CallOptions, Deadline } from "./deadline.ts";
@@ -40,7 +40,7 @@ const MEMBERS_OPTIONS = new OptionNames<MemberCallOptions & { linearizable: bool
 const HASH_OPTIONS = new OptionNames<MemberCallOptions & { revision: number }>({ revision: true, ...MEMBER_CALL_NAMES });
 const POSITIVE: Values = { expected: "a positive integer", includes: (value) => Number.isSafeInteger(value) && (value as number) > 0 };
 const USAGE_OPTIONS = new OptionNames<UsageOptions>({ limit: POSITIVE, serializable: FLAG, ...MEMBER_CALL_NAMES });
-const LIMIT_FIELDS = new OptionNames<PrefixLimit>({ bytes: POSITIVE, keys: POSITIVE });
+const LIMIT_FIELDS = new OptionNames<LimitSetting>({ bytes: POSITIVE, keys: POSITIVE, separate: FLAG });
 /** `addMember` also takes an entry of `members()`, whose other fields the cluster assigns. */
 const MEMBER_FIELDS = new OptionNames<api.Member>({ peerUrls: true, isLearner: FLAG, id: true, name: true, clientUrls: true });
 const PERMISSION_FIELDS = new OptionNames<KeyChoice & { type: string }>({
@@ -139,27 +139,22 @@ export class MaintenanceClient {
    * fails with the reason `prefix-limit`. With authentication, this needs the root role. etcd stores
    * the limit, but does not enforce it.
    */
-  async setLimit(prefix: string | Uint8Array, limit: PrefixLimit, options?: CallOptions): Promise<void> {
+  async setLimit(prefix: string | Uint8Array, limit: LimitSetting, options?: CallOptions): Promise<void> {
     LIMIT_FIELDS.check("setLimit", limit);
     if ((limit?.bytes ?? limit?.keys) === undefined) throw new InvalidUseError("setLimit needs bytes, keys or both");
-    const value = utf8Bytes(JSON.stringify({ bytes: limit.bytes, keys: limit.keys }));
-    await this.#unary(api.KvService.put, api.PutRequest.create({ key: this.#limitKey(prefix), value }), options, "write");
+    await this.#unary(api.KvService.txn, api.setLimitRequest(this.#absolute(prefix), limit), options, "write");
   }
 
   /** Returns whether the prefix had a limit. */
   async removeLimit(prefix: string | Uint8Array, options?: CallOptions): Promise<boolean> {
-    const request = api.DeleteRangeRequest.create({ key: this.#limitKey(prefix) });
-    return (await this.#unary(api.KvService.deleteRange, request, options, "write")).deleted > 0;
+    const { responses } = await this.#unary(api.KvService.txn, api.removeLimitRequest(this.#absolute(prefix)), options, "write");
+    return responses[0]?.responseDeleteRange?.deleted === 1;
   }
 
   #absolute(prefix: string | Uint8Array): Uint8Array {
     if (typeof prefix !== "string" && !isBytes(prefix))
       throw new InvalidUseError(`a prefix must be a string or bytes, not ${describe(prefix)}`);
     return concatBytes([this.#namespace, typeof prefix === "string" ? utf8Bytes(prefix) : prefix]);
-  }
-
-  #limitKey(prefix: string | Uint8Array): Uint8Array {
-    return concatBytes([utf8Bytes(LIMITS_FOLDER), this.#absolute(prefix)]);
   }
 
   status(options?: MemberCallOptions): Promise<api.StatusResponse> {

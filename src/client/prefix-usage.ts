@@ -1,7 +1,7 @@
 /** The results of `maintenance.usage`. */
 import type * as api from "../api/index.ts";
 import { utf8Text } from "../base/bytes/bytes.ts";
-import type { PrefixLimit } from "../base/prefix-limit.ts";
+import type { LimitSetting, PrefixLimit } from "../base/prefix-limit.ts";
 
 /** The space of a prefix or of one key. Sizes are in bytes, as the space quota counts them. */
 export interface Usage {
@@ -13,7 +13,9 @@ export interface Usage {
   /** Old versions and deleted keys. A compaction frees them. */
   readonly historyBytes: number;
   /** The limit of exactly this prefix, if it has one. */
-  readonly limit?: PrefixLimit;
+  readonly limit?: LimitSetting;
+  /** The size at which that limit also rejects cleanup. */
+  readonly ceiling?: PrefixLimit;
 }
 
 export interface UsageReport {
@@ -34,12 +36,25 @@ export interface UsageReport {
 }
 
 export function usageReportOf(response: api.UsageResponse, namespace: Uint8Array): UsageReport {
-  const usageOf = ({ key, keys, currentBytes, historyBytes, limitBytes, limitKeys }: api.Usage): Usage => ({
+  const usageOf = ({
+    key,
+    keys,
+    currentBytes,
+    historyBytes,
+    limitBytes,
+    limitKeys,
+    ceilingBytes,
+    ceilingKeys,
+    separate,
+  }: api.Usage): Usage => ({
     key: utf8Text(key.subarray(namespace.length)),
     keys,
     currentBytes,
     historyBytes,
-    ...(limitBytes + limitKeys > 0 && { limit: { bytes: limitBytes || undefined, keys: limitKeys || undefined } }),
+    ...(limitBytes + limitKeys > 0 && {
+      limit: { bytes: limitBytes || undefined, keys: limitKeys || undefined, ...(separate && { separate }) },
+    }),
+    ...(ceilingBytes + ceilingKeys > 0 && { ceiling: { bytes: ceilingBytes || undefined, keys: ceilingKeys || undefined } }),
   });
   return {
     ...response,

@@ -55,9 +55,7 @@ export function createKvProxy({ upstream, namespace, cache, reads }: KvParts): S
       }
     },
     async put(request, context) {
-      // Translating the key instead would let a client raise the limit of its own namespace.
-      if (!namespace.empty && keyStringOf(request.key).startsWith(LIMITS_FOLDER))
-        throw new EtcdError("invalid-use", GrpcCode.InvalidArgument, LIMIT_IN_NAMESPACE);
+      if (!namespace.empty) rejectLimit(request);
       const inside = namespace.request(request);
       const write = (): Promise<api.PutResponse> => upstream.call(api.KvService.put, inside, context, "write");
       return namespace.putResponse(await writing([{ key: inside.key, rangeEnd: EMPTY_BYTES }], write));
@@ -68,6 +66,7 @@ export function createKvProxy({ upstream, namespace, cache, reads }: KvParts): S
       return namespace.deleteResponse(await writing([inside], write));
     },
     async txn(request, context) {
+      if (!namespace.empty) for (const { requestPut } of request.success) rejectLimit(requestPut);
       const inside = namespace.txn(request);
       const keys = [...writtenBy(inside)];
       const write = (): Promise<api.TxnResponse> => upstream.call(api.KvService.txn, inside, context, keys.length === 0 ? "read" : "write");
@@ -81,6 +80,12 @@ export function createKvProxy({ upstream, namespace, cache, reads }: KvParts): S
       }
     },
   };
+}
+
+/** Translating the key instead would let a client raise the limit of its own namespace. */
+function rejectLimit(put: api.PutRequest | undefined): void {
+  if (put !== undefined && keyStringOf(put.key).startsWith(LIMITS_FOLDER))
+    throw new EtcdError("invalid-use", GrpcCode.InvalidArgument, LIMIT_IN_NAMESPACE);
 }
 
 type Keys = Pick<api.DeleteRangeRequest, "key" | "rangeEnd">;

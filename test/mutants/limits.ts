@@ -32,4 +32,20 @@ export const LIMIT_MUTANTS: readonly Mutant[] = [
       },
     ],
   },
+  {
+    name: "stricter-limit-raises-ceiling",
+    breaks: "a stricter limit never raises the ceiling",
+    edits: [{ file: "src/server/space/ceiling.ts", from: "(max < oldMax ? Math.min : Math.max)(fresh, oldCeiling)", to: "fresh" }],
+  },
+  {
+    name: "restart-decides-ceiling",
+    breaks: "a member has the stored ceiling after a restart",
+    edits: [
+      {
+        file: "src/server/space/prefix-limits.ts",
+        from: "limit.set(stored);",
+        to: "limit.set(known ? stored : { ...stored, ceiling: undefined });",
+      },
+    ],
+  },
 ];

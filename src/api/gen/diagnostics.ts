@@ -153,6 +153,11 @@ export interface Usage {
   /** The limits of exactly this prefix. 0 for none. */
   limitBytes: number;
   limitKeys: number;
+  /** The sizes at which those limits also reject cleanup. 0 for none, and until the prefix is measured. */
+  ceilingBytes: number;
+  ceilingKeys: number;
+  /** The keys of this limited prefix count toward no limit around it. */
+  separate: boolean;
 }
 
 export function createUsage(init?: Partial<Usage>): Usage {
@@ -163,10 +168,16 @@ export function createUsage(init?: Partial<Usage>): Usage {
     historyBytes: init?.historyBytes ?? 0,
     limitBytes: init?.limitBytes ?? 0,
     limitKeys: init?.limitKeys ?? 0,
+    ceilingBytes: init?.ceilingBytes ?? 0,
+    ceilingKeys: init?.ceilingKeys ?? 0,
+    separate: init?.separate ?? false,
   };
 }
 
 export function writeUsage(w: Writer, m: Usage): void {
+  if (m.separate) w.bool(72, m.separate);
+  if (m.ceilingKeys !== 0) w.number(64, m.ceilingKeys);
+  if (m.ceilingBytes !== 0) w.number(56, m.ceilingBytes);
   if (m.limitKeys !== 0) w.number(48, m.limitKeys);
   if (m.limitBytes !== 0) w.number(40, m.limitBytes);
   if (m.historyBytes !== 0) w.number(32, m.historyBytes);
@@ -185,6 +196,9 @@ export function readUsage(r: Reader, end: number, m: Usage): Usage {
       case 32: m.historyBytes = r.counter(end); break;
       case 40: m.limitBytes = r.counter(end); break;
       case 48: m.limitKeys = r.counter(end); break;
+      case 56: m.ceilingBytes = r.counter(end); break;
+      case 64: m.ceilingKeys = r.counter(end); break;
+      case 72: m.separate = r.bool(end); break;
       default: r.skip(tag, end);
     }
   }
@@ -199,6 +213,9 @@ export function printUsage(m: Usage): string {
   if (m.historyBytes !== 0) s += (s.length === 1 ? '"history_bytes":' : ',"history_bytes":') + '"' + m.historyBytes + '"';
   if (m.limitBytes !== 0) s += (s.length === 1 ? '"limit_bytes":' : ',"limit_bytes":') + '"' + m.limitBytes + '"';
   if (m.limitKeys !== 0) s += (s.length === 1 ? '"limit_keys":' : ',"limit_keys":') + '"' + m.limitKeys + '"';
+  if (m.ceilingBytes !== 0) s += (s.length === 1 ? '"ceiling_bytes":' : ',"ceiling_bytes":') + '"' + m.ceilingBytes + '"';
+  if (m.ceilingKeys !== 0) s += (s.length === 1 ? '"ceiling_keys":' : ',"ceiling_keys":') + '"' + m.ceilingKeys + '"';
+  if (m.separate) s += (s.length === 1 ? '"separate":' : ',"separate":') + (m.separate ? "true" : "false");
   return s + "}";
 }
 
@@ -211,6 +228,9 @@ export const Usage: MessageType<Usage> = messageType(
     field("historyBytes", "history_bytes", "historyBytes", 4, "int64", { counter: true }),
     field("limitBytes", "limit_bytes", "limitBytes", 5, "int64", { counter: true }),
     field("limitKeys", "limit_keys", "limitKeys", 6, "int64", { counter: true }),
+    field("ceilingBytes", "ceiling_bytes", "ceilingBytes", 7, "int64", { counter: true }),
+    field("ceilingKeys", "ceiling_keys", "ceilingKeys", 8, "int64", { counter: true }),
+    field("separate", "separate", "separate", 9, "bool"),
   ],
   createUsage,
   writeUsage,

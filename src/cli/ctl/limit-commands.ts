@@ -2,9 +2,9 @@
 
 import type { ClusterReport } from "../../api/diagnostics.contract.ts";
 import * as api from "../../api/index.ts";
-import { concatBytes, keyStringOf, utf8Bytes, utf8Text } from "../../base/bytes/bytes.ts";
+import { keyStringOf, utf8Bytes, utf8Text } from "../../base/bytes/bytes.ts";
 import { GrpcCode } from "../../base/errors.ts";
-import { LIMIT_FORM, LIMITS_FOLDER, type PrefixLimit, parseLimit } from "../../base/prefix-limit.ts";
+import { LIMIT_FORM, LIMITS_FOLDER, type LimitSetting, type PrefixLimit, parseLimit } from "../../base/prefix-limit.ts";
 import { plural, size } from "../../base/text/amounts.ts";
 import { parseSize } from "../../base/text/parse-size.ts";
 import { type Command, ExitError } from "../cobra/command.ts";
@@ -26,13 +26,13 @@ function prefixOf({ args }: Call, name: string): Uint8Array {
   return keyOf(args[0] as string);
 }
 
-function limitOf({ flags }: Call): PrefixLimit {
+function limitOf({ flags }: Call): LimitSetting {
   if (!flags.has("bytes") && !flags.has("keys")) throw badArguments("limit set needs --bytes, --keys or both");
   const bytes = flags.has("bytes") ? (parseSize(flags.string("bytes")) ?? 0) : undefined;
   const keys = flags.has("keys") ? Number(flags.integer("keys")) : undefined;
   if (bytes === 0) throw badArguments(`--bytes must be a positive size, such as 500MB or 1GiB, not ${quoted(flags.string("bytes"))}`);
   if (keys !== undefined && !(keys > 0 && Number.isSafeInteger(keys))) throw badArguments(`--keys must be a positive number, not ${keys}`);
-  return { bytes, keys };
+  return { bytes, keys, separate: flags.bool("separate") };
 }
 
 /** The limit is stored by now, so a failure here is only a warning. */
@@ -57,20 +57,21 @@ async function enforcementWarnings(client: Client, limit: PrefixLimit, timeoutMs
 }
 
 const set: Command<ToolIo> = {
-  use: "set <prefix> [--bytes <size>] [--keys <number>]",
+  use: "set <prefix> [--bytes <size>] [--keys <number>] [--separate]",
   short: "Limits the space or the number of keys of a prefix, and replaces its previous limit",
   example: "holdfastctl limit set /registry/events/ --bytes 200MB --keys 100000",
   flags: [
     { name: "bytes", kind: "string", help: "The space of the keys and their history, such as 500MB or 1GiB" },
     { name: "keys", kind: "int", help: "The number of keys" },
+    { name: "separate", kind: "bool", help: "Count the prefix's keys toward no limit around it" },
   ],
   run: (call) => {
     const [prefix, limit] = [prefixOf(call, "set"), limitOf(call)];
     return withClient(call, async (client, { io, printer, timeoutMs }) => {
-      const request = api.PutRequest.create({ key: concatBytes([FOLDER, prefix]), value: utf8Bytes(JSON.stringify(limit)) });
-      const response = await client.call(api.KvService.put, request, { timeoutMs });
+      const { header } = await client.call(api.KvService.txn, api.setLimitRequest(prefix, limit), { timeoutMs });
+      const response = api.PutResponse.create({ header });
       const amounts = [limit.bytes && size(limit.bytes), limit.keys && plural(limit.keys, "key")].filter(Boolean);
-      const line = `Prefix ${quoted(prefix)} is limited to ${amounts.join(" and ")}`;
+      const line = `Prefix ${quoted(prefix)} is limited to ${amounts.join(" and ")}${limit.separate ? ", separately" : ""}`;
       printer.show({
         simple: () => [line],
         table: () => `${line}\n`,
@@ -89,8 +90,8 @@ const remove: Command<ToolIo> = {
   run: (call) => {
     const prefix = prefixOf(call, "remove");
     return withClient(call, async (client, { printer, timeoutMs }) => {
-      const request = api.DeleteRangeRequest.create({ key: concatBytes([FOLDER, prefix]) });
-      const response = await client.call(api.KvService.deleteRange, request, { timeoutMs });
+      const { header, responses } = await client.call(api.KvService.txn, api.removeLimitRequest(prefix), { timeoutMs });
+      const response = api.DeleteRangeResponse.create({ header, deleted: responses[0]?.responseDeleteRange?.deleted ?? 0 });
       if (response.deleted === 0)
         throw new ExitError(Status.error, `the prefix ${quoted(prefix)} has no limit; see holdfastctl limit list`);
       const line = `Prefix ${quoted(prefix)} is no longer limited`;
@@ -105,6 +106,10 @@ const remove: Command<ToolIo> = {
   },
 };
 
+function ceilingOf({ ceilingBytes, ceilingKeys }: api.Usage): string {
+  return [ceilingBytes && size(ceilingBytes), ceilingKeys && plural(ceilingKeys, "key")].filter(Boolean).join(", ") || "-";
+}
+
 async function listLimits(client: Client, { io, printer, timeoutMs }: Ctl): Promise<void> {
   const { header, kvs } = await client.call(api.KvService.range, api.RangeRequest.create(prefixRange(FOLDER)), { timeoutMs });
   const measured = await measure(client, api.UsageRequest.create({ limit: 1, limitsOnly: true }), timeoutMs);
@@ -116,7 +121,8 @@ async function listLimits(client: Client, { io, printer, timeoutMs }: Ctl): Prom
     return api.Usage.create({ ...usages.get(keyStringOf(key)), key, limitBytes: stored?.bytes ?? 0, limitKeys: stored?.keys ?? 0 });
   });
   if (!isMeasured) io.stderr(`Warning: ${CANNOT_MEASURE}. It does not enforce limits either.\n`);
-  const [headings, rows] = [headingsOf("PREFIX"), limits.map((one) => rowOf(printer, one, usages.has(keyStringOf(one.key))))];
+  const headings = [...headingsOf("PREFIX"), "CEILING"];
+  const rows = limits.map((one) => [...rowOf(printer, one, usages.has(keyStringOf(one.key))), ceilingOf(one)]);
   const response = api.UsageResponse.create({ revision: header?.revision ?? 0, limits });
   printer.show({
     simple: () => (rows.length === 0 ? [] : aligned([headings, ...rows])),
@@ -129,7 +135,7 @@ async function listLimits(client: Client, { io, printer, timeoutMs }: Ctl): Prom
 
 const list: Command<ToolIo> = {
   use: "list",
-  short: "Lists the limited prefixes with their usage",
+  short: "Lists the limited prefixes with their usage and their ceiling",
   run: (call) => {
     if (call.args.length > 0) throw badArguments("limit list accepts no arguments");
     return withClient(call, listLimits);

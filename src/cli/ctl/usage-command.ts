@@ -94,6 +94,7 @@ export function rowOf(printer: Printer, one: api.Usage, isMeasured = true): Row 
   const limits = [
     ...(one.limitBytes > 0 ? [size(one.limitBytes) + share(bytes, one.limitBytes)] : []),
     ...(one.limitKeys > 0 ? [plural(one.limitKeys, "key") + share(one.keys, one.limitKeys)] : []),
+    ...(one.separate ? ["separate"] : []),
   ];
   const amounts = [count(one.keys), size(one.currentBytes), size(one.historyBytes), size(bytes)];
   return [(printer.hex ? hexEscaped : quoted)(one.key), ...amounts.map((text) => (isMeasured ? text : "-")), limits.join(", ") || "-"];
@@ -101,12 +102,13 @@ export function rowOf(printer: Printer, one: api.Usage, isMeasured = true): Row 
 
 export function fieldsOf(name: string, one: api.Usage): string[] {
   const { keys: Keys, currentBytes: CurrentBytes, historyBytes: HistoryBytes, limitBytes: LimitBytes, limitKeys: LimitKeys } = one;
-  const fields = { [name]: quoted(one.key), Keys, CurrentBytes, HistoryBytes, LimitBytes, LimitKeys };
+  const { ceilingBytes: CeilingBytes, ceilingKeys: CeilingKeys, separate: Separate } = one;
+  const fields = { [name]: quoted(one.key), Keys, CurrentBytes, HistoryBytes, LimitBytes, LimitKeys, CeilingBytes, CeilingKeys, Separate };
   return [...Object.entries(fields).map(([field, value]) => `"${field}" : ${value}`), ""];
 }
 
 export function aligned(rows: readonly Row[]): string[] {
-  const widths = headingsOf("").map((_, column) => Math.max(...rows.map((row) => row[column]?.length ?? 0)));
+  const widths = (rows[0] ?? []).map((_, column) => Math.max(...rows.map((row) => row[column]?.length ?? 0)));
   return rows.map((row) =>
     row
       .map((cell, column) => cell.padEnd(widths[column] ?? 0))

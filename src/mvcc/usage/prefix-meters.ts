@@ -3,8 +3,9 @@
  * walks its prefix once, and then follows each write. After a compaction, it walks the history that
  * was compacted, and subtracts it.
  *
- * Invariant: a settled meter equals a `reportUsage` of its prefix. Until it is settled, it pins the
- * compaction that it has accounted for, so the rows that it must subtract are still there.
+ * Invariant: a settled meter equals a `reportUsage` of its prefix, less those of the separate meters
+ * within it. Until it is settled, it pins the compaction that it has accounted for, so the rows that
+ * it must subtract are still there.
  */
 import type { Slicer } from "../../base/async/slicer.ts";
 import type { KeyString } from "../../base/bytes/bytes.ts";
@@ -16,12 +17,14 @@ import { changeCount, findChange, newestChange } from "../key-index/key-changes.
 import { hasPrefix } from "../key-index/tree-node.ts";
 import { walkLeaves } from "../key-index/tree-walks.ts";
 import { deletionRowBytes, putRowBytes } from "./row-bytes.ts";
-import { type RowSelection, walkUsage } from "./usage-walk.ts";
+import { type KeyVisitor, type RowSelection, walkUsage } from "./usage-walk.ts";
 
 export interface PrefixMeter {
   readonly prefix: KeyString;
   /** The meter of the next shorter prefix that contains this one. */
   readonly outer: PrefixMeter | undefined;
+  /** Its keys count toward no outer meter. */
+  readonly isSeparate: boolean;
   /** Exact from the start. */
   readonly keys: number;
   /** With the history. Too low until the meter is measured, and too high until it is settled. */
@@ -38,7 +41,9 @@ interface Revisions {
 
 class Meter implements PrefixMeter {
   readonly prefix: KeyString;
-  readonly addedAt: Revision;
+  readonly isSeparate: boolean;
+  /** It follows the writes after this revision, and walks the earlier ones. */
+  addedAt: Revision;
   outer: Meter | undefined = undefined;
   keys = 0;
   bytes = 0;
@@ -48,8 +53,9 @@ class Meter implements PrefixMeter {
   /** The last compaction that `bytes` accounts for. */
   compacted: Revision;
 
-  constructor(prefix: KeyString, { revision, compactRevision }: Revisions) {
+  constructor(prefix: KeyString, isSeparate: boolean, { revision, compactRevision }: Revisions) {
     this.prefix = prefix;
+    this.isSeparate = isSeparate;
     this.addedAt = revision;
     this.compacted = compactRevision;
   }
@@ -85,10 +91,11 @@ export class PrefixMeters {
    * The prefix must have no meter. Call this and `remove` only between requests, and while
    * `settleNext` does not run.
    */
-  add(prefix: KeyString): PrefixMeter {
-    const meter = new Meter(prefix, this.#store);
-    meter.keys = this.#parts.index.count(prefix, endOfPrefix(prefix));
+  add(prefix: KeyString, isSeparate = false): PrefixMeter {
+    const meter = new Meter(prefix, isSeparate, this.#store);
+    for (const range of this.#rangesOf(prefix)) meter.keys += this.#parts.index.count(...range);
     meter.outer = this.#innermost(prefix);
+    if (isSeparate) this.#measureAgain(meter.outer, -meter.keys);
     const at = this.#countUpTo(prefix);
     this.#relink(at, prefix, meter.outer, meter);
     this.#meters.splice(at, 0, meter);
@@ -102,6 +109,7 @@ export class PrefixMeters {
     const [meter] = this.#meters.splice(at, 1) as [Meter];
     this.#prefixes.splice(at, 1);
     this.#relink(at, prefix, meter, meter.outer);
+    if (meter.isSeparate) this.#measureAgain(meter.outer, meter.keys);
     this.#onSettled(meter);
   }
 
@@ -110,14 +118,19 @@ export class PrefixMeters {
     this.#observer = { prefix, onChange };
   }
 
-  /** The prefix's size at `revision`, less what has been compacted since. @throws the slicer's reason */
-  sizeAt(prefix: KeyString, revision: Revision, slicer: Slicer): Promise<{ bytes: number; keys: number }> {
-    return this.#sum(prefix, { compacted: this.#store.compactRevision, upTo: revision }, slicer);
-  }
-
-  /** The prefix's bytes that a compaction at `revision` would free. @throws the slicer's reason */
+  /** The meter's bytes that a compaction at `revision` would free. @throws the slicer's reason */
   async freedAt(prefix: KeyString, revision: Revision, slicer: Slicer): Promise<number> {
-    return (await this.#sum(prefix, { compacted: this.#store.compactRevision, removedAt: revision }, slicer)).bytes;
+    const compacted = this.#store.compactRevision;
+    let bytes = 0;
+    this.#readers.enter(compacted);
+    try {
+      await this.#walk(prefix, { compacted, removedAt: revision }, slicer, (_leaf, _slot, _currentBytes, historyBytes) => {
+        bytes += historyBytes;
+      });
+    } finally {
+      this.#readers.leave(compacted);
+    }
+    return bytes;
   }
 
   /** The meter of the key's longest prefix. Its `outer` ones contain the key too. */
@@ -144,7 +157,7 @@ export class PrefixMeters {
     const [meter] = this.#unsettled;
     if (meter === undefined) return undefined;
     const walk = (selection: RowSelection, sign: number): Promise<void> =>
-      walkUsage(this.#parts, [meter.prefix, endOfPrefix(meter.prefix)], selection, slicer, (_leaf, _slot, currentBytes, historyBytes) => {
+      this.#walk(meter.prefix, selection, slicer, (_leaf, _slot, currentBytes, historyBytes) => {
         meter.bytes += sign * (currentBytes + historyBytes);
         meter.currentBytes += currentBytes;
       });
@@ -182,18 +195,31 @@ export class PrefixMeters {
     for (const meter of this.#meters) if (meter.isSettled) this.#unsettle(meter);
   }
 
-  async #sum(prefix: KeyString, selection: RowSelection, slicer: Slicer): Promise<{ bytes: number; keys: number }> {
-    const size = { bytes: 0, keys: 0 };
-    this.#readers.enter(selection.compacted);
-    try {
-      await walkUsage(this.#parts, [prefix, endOfPrefix(prefix)], selection, slicer, (_leaf, _slot, currentBytes, historyBytes) => {
-        size.bytes += currentBytes + historyBytes;
-        if (currentBytes > 0) size.keys += 1;
-      });
-    } finally {
-      this.#readers.leave(selection.compacted);
+  async #walk(prefix: KeyString, selection: RowSelection, slicer: Slicer, visit: KeyVisitor): Promise<void> {
+    for (const range of this.#rangesOf(prefix)) await walkUsage(this.#parts, range, selection, slicer, visit);
+  }
+
+  /** The keys with the prefix, except those of the separate meters within it. */
+  #rangesOf(prefix: KeyString): [from: KeyString, to: KeyString][] {
+    const ranges: [KeyString, KeyString][] = [];
+    let from = prefix;
+    for (let at = this.#countUpTo(prefix); this.#prefixes[at]?.startsWith(prefix); at += 1) {
+      const inner = this.#meters[at] as Meter;
+      if (!inner.isSeparate || inner.prefix < from) continue;
+      ranges.push([from, inner.prefix]);
+      from = endOfPrefix(inner.prefix);
     }
-    return size;
+    return [...ranges, [from, endOfPrefix(prefix)]];
+  }
+
+  /** For the meters from which a separate one has taken keys, or to which it returns them. */
+  #measureAgain(first: Meter | undefined, keys: number): void {
+    for (let meter = first; meter !== undefined; meter = nextCounting(meter)) {
+      this.#onSettled(meter);
+      const { revision: addedAt, compactRevision: compacted } = this.#store;
+      Object.assign(meter, { keys: meter.keys + keys, bytes: 0, currentBytes: 0, isMeasured: false, addedAt, compacted });
+      this.#unsettle(meter);
+    }
   }
 
   #onChange(key: KeyString): Meter | undefined {
@@ -245,8 +271,13 @@ function containing(last: Meter | undefined, key: KeyString): Meter | undefined 
   return meter;
 }
 
+/** The next meter toward which the keys of this one count. */
+function nextCounting(meter: Meter): Meter | undefined {
+  return meter.isSeparate ? undefined : meter.outer;
+}
+
 function add(innermost: Meter, keys: number, bytes: number, currentBytes: number): void {
-  for (let meter: Meter | undefined = innermost; meter !== undefined; meter = meter.outer) {
+  for (let meter: Meter | undefined = innermost; meter !== undefined; meter = nextCounting(meter)) {
     meter.keys += keys;
     meter.bytes += bytes;
     meter.currentBytes += currentBytes;

@@ -2,7 +2,7 @@
  * Decides whether a client's write is proposed. The caller must be permitted to write its keys
  * (`write-permissions.ts`). Then these checks run in order:
  *
- * 1. A change of a limit needs the root role and a valid value (`limit-checks.ts`).
+ * 1. A change of a limit needs the root role and a valid value (`limit-changes.ts`).
  * 2. Each limited prefix must have space for it (`limit-checks.ts`).
  * 3. New jobs must leave space for their workers (`add-ons/jobs/admission.ts`).
  * 4. It must fit into the quota and the memory (`space/space-guard.ts`).
@@ -20,10 +20,11 @@ import type { JobCheck, Verdict } from "../member/add-ons.contract.ts";
 import type { Demand } from "../space/limit-demand.ts";
 import { costOf, type WriteRequest } from "../space/write-cost.ts";
 import type { ServiceCore } from "./core.ts";
-import { checkLimitChange, checkLimits, type LimitedWrite, type LimitsCore } from "./limit-checks.ts";
+import { type ChangesCore, checkLimitChange, type LimitChange, storeCeilings } from "./limit-changes.ts";
+import { checkLimits, type LimitedWrite, type LimitsCore } from "./limit-checks.ts";
 import { checkWriter } from "./write-permissions.ts";
 
-export type AdmissionCore = LimitsCore & Pick<ServiceCore, "admission" | "clock" | "requestTimeoutMs">;
+export type AdmissionCore = LimitsCore & ChangesCore & Pick<ServiceCore, "admission">;
 
 /** Must pass `reservation` on with each proposal. */
 export type Execute<Request, Response> = (
@@ -35,7 +36,7 @@ export type Execute<Request, Response> = (
 const POLL_MS_MAX = 50;
 const WAITING_MAX = 10_000;
 
-interface Write<Request extends WriteRequest = WriteRequest> extends LimitedWrite {
+interface Write<Request extends WriteRequest = WriteRequest> extends LimitedWrite, LimitChange {
   readonly request: Request;
   readonly checkJobs: JobCheck | undefined;
 }
@@ -100,7 +101,7 @@ export class Admission {
       checkJobs,
       demands: [],
       waitedMs: 0,
-      mayChangeLimits: false,
+      limitedPrefixes: undefined,
       isCurrent: false,
     };
     const verdict = checkWriter(this.#core, request, context) ?? this.#judge(write);
@@ -132,7 +133,9 @@ export class Admission {
     } finally {
       this.#waiting -= 1;
     }
-    return this.#proceed(write, execute);
+    const response = await this.#proceed(write, execute);
+    if (write.limitedPrefixes !== undefined) await storeCeilings(this.#core, write);
+    return response;
   }
 
   /** Nothing may be awaited between the last verdict and this call. */

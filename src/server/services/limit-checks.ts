@@ -1,24 +1,26 @@
 /**
  * The checks of `admission.ts` that concern the limits of prefixes. `space/limit.ts` has the rule.
  *
+ * A write waits, instead of passing or failing, for one of five reasons:
+ * - A limit that may apply has changed, and is not read yet.
+ * - Its prefix is not measured yet.
+ * - The meter has not yet followed a compaction, which may have made space.
+ * - Only pending puts fill the limit of keys, and they may all create the same key.
+ * - The pending writes alone would pass the ceiling, or their share of the quota.
+ *
  * Invariant: a limit rejects a write only by the cluster's current state, and only if the request is
  * valid and permitted. The rejection would otherwise reveal which keys exist.
  */
 import * as api from "../../api/index.ts";
 import { checkTxn, type KeyIntervals } from "../../auth/index.ts";
 import { inSlices } from "../../base/async/steps.ts";
-import { type KeyString, utf8Text } from "../../base/bytes/bytes.ts";
-import { overlapOf } from "../../base/bytes/range-end.ts";
-import { EtcdError, GrpcCode } from "../../base/errors.ts";
-import { LIMIT_FORM, LIMITS_FOLDER, parseLimit } from "../../base/prefix-limit.ts";
 import type { CallContext } from "../calls/services.contract.ts";
 import type { Verdict } from "../member/add-ons.contract.ts";
-import type { Dimension } from "../space/limit.ts";
-import { type Demand, deletedBy, demandsOf, intervalOf, judgeCleanup } from "../space/limit-demand.ts";
-import { LIMITS_RANGE } from "../space/prefix-limits.ts";
+import type { Dimension } from "../space/ceiling.ts";
+import { type Demand, deletedBy, demandsOf, judgeCleanup } from "../space/limit-demand.ts";
 import { branchesOf, type WriteRequest } from "../space/write-cost.ts";
 import type { ServiceCore } from "./core.ts";
-import { awaitCurrentState, requireCurrentRoot } from "./current-state.ts";
+import { awaitCurrentState } from "./current-state.ts";
 import { checkFields } from "./write-permissions.ts";
 
 export type LimitsCore = Pick<
@@ -36,7 +38,6 @@ export interface LimitedWrite {
   waitedMs: number;
   /** Of all branches, after {@link checkLimits} has passed. */
   demands: readonly Demand[];
-  mayChangeLimits: boolean;
   /** This member has applied all that was acknowledged before the call. */
   isCurrent: boolean;
 }
@@ -54,7 +55,7 @@ export function checkLimits(core: LimitsCore, write: LimitedWrite, pendingBytes:
     let deleted: KeyIntervals | undefined;
     for (const demand of demands) {
       const { limit } = demand;
-      if (!limit.meter.isMeasured && limit.bytesMax < Number.POSITIVE_INFINITY) return "wait";
+      if (!limit.isMeasured) return "wait";
       if (limit.exceedsLimit("keys", demand) || limit.exceedsLimit("bytes", demand)) {
         deleted ??= deletedBy(branch);
         const isCleanup = judgeCleanup(demand, deleted, store);
@@ -95,52 +96,4 @@ async function prepareRejection(core: LimitsCore, write: LimitedWrite): Promise<
   const txn =
     "success" in request ? request : api.TxnRequest.create({ success: [api.RequestOp.create({ requestPut: request as api.PutRequest })] });
   await inSlices(checkTxn(permissions, txn, core.state.lessor), scheduler.slicer(context));
-}
-
-/** Its promise rejects with invalid-limit or permission-denied. */
-export function checkLimitChange(core: LimitsCore, write: LimitedWrite): Verdict {
-  return write.mayChangeLimits || !touchesLimits(write.request, core.access.enabled) ? undefined : authorizeChange(core, write);
-}
-
-/** Any user who may delete all keys still can, as long as no limit is among them. */
-async function authorizeChange(core: LimitsCore, write: LimitedWrite): Promise<undefined> {
-  const branches = branchesOf(write.request);
-  const settings = branches.flatMap(({ puts }) => puts).filter(({ key }) => isLimitKey(key));
-  if (core.access.enabled) {
-    if (settings.length === 0) await awaitCurrentState(core, write.context);
-    const deletesLimit = (deletion: api.DeleteRangeRequest): boolean => core.state.store.countNow(...partInLimits(deletion)) > 0;
-    if (settings.length > 0 || branches.some(({ deletions }) => deletions.some(deletesLimit)))
-      await requireCurrentRoot(core, write.context);
-  }
-  for (const { value, ignoreValue } of settings)
-    if (!ignoreValue && parseLimit(utf8Text(value)) === undefined)
-      throw new EtcdError("invalid-limit", GrpcCode.InvalidArgument, `holdfast: ${LIMIT_FORM}`);
-  write.mayChangeLimits = true;
-}
-
-/** A deletion matters only with authentication. */
-function touchesLimits(write: WriteRequest | undefined, hasAuth: boolean): boolean {
-  if (write === undefined) return false;
-  if ("value" in write) return isLimitKey(write.key);
-  if ("rangeEnd" in write) return hasAuth && overlapsLimits(write);
-  for (const op of write.success) if (touchesLimits(op.requestPut ?? op.requestDeleteRange ?? op.requestTxn, hasAuth)) return true;
-  for (const op of write.failure) if (touchesLimits(op.requestPut ?? op.requestDeleteRange ?? op.requestTxn, hasAuth)) return true;
-  return false;
-}
-
-function isLimitKey(key: Uint8Array): boolean {
-  for (let at = 0; at < LIMITS_FOLDER.length; at += 1) if (key[at] !== LIMITS_FOLDER.charCodeAt(at)) return false;
-  return true;
-}
-
-function overlapsLimits(deletion: api.DeleteRangeRequest): boolean {
-  if (deletion.rangeEnd.length === 0) return isLimitKey(deletion.key);
-  const [from, to] = partInLimits(deletion);
-  return from < to;
-}
-
-/** It is empty or inverted if the deletion is outside the folder. */
-function partInLimits(deletion: api.DeleteRangeRequest): [KeyString, KeyString] {
-  const { start, end } = intervalOf(deletion);
-  return overlapOf([start, end], LIMITS_RANGE);
 }

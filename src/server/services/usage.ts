@@ -62,6 +62,14 @@ async function untilSettled({ clock, space }: UsageCore, { signal }: CallContext
 }
 
 function messageOf(usage: Usage, limit?: Limit): api.Usage {
-  const finite = (max: number | undefined): number => (Number.isFinite(max) ? (max as number) : 0);
-  return api.Usage.create({ ...usage, key: bytesOfKey(usage.key), limitBytes: finite(limit?.bytesMax), limitKeys: finite(limit?.keysMax) });
+  const [setting, ceiling] = [limit?.stored.setting, limit?.isMeasured === true ? limit.decided.ceiling : undefined];
+  return api.Usage.create({
+    ...usage,
+    key: bytesOfKey(usage.key),
+    limitBytes: setting?.bytes ?? 0,
+    limitKeys: setting?.keys ?? 0,
+    ceilingBytes: ceiling?.bytes ?? 0,
+    ceilingKeys: ceiling?.keys ?? 0,
+    separate: limit?.stored.isSeparate ?? false,
+  });
 }

@@ -8,9 +8,10 @@ import { type KeyInterval, KeyIntervals, pointInterval } from "../../auth/index.
 import { type KeyString, keyStringOf } from "../../base/bytes/bytes.ts";
 import { endOf, endOfPrefix } from "../../base/bytes/range-end.ts";
 import { QUEUE_KEYS } from "../../base/job-folders.ts";
-import { LIMITS_FOLDER } from "../../base/prefix-limit.ts";
+import { LIMIT_KEYS } from "../../base/prefix-limit.ts";
 import type { MvccStore } from "../../mvcc/index.ts";
-import type { Dimension, Growth, Limit } from "./limit.ts";
+import type { Dimension } from "./ceiling.ts";
+import type { Growth, Limit } from "./limit.ts";
 import type { PrefixLimits } from "./prefix-limits.ts";
 import { type Branch, putCost } from "./write-cost.ts";
 
@@ -35,7 +36,7 @@ export function demandsOf({ puts }: Branch, limits: PrefixLimits, store: MvccSto
   for (const put of puts) {
     const key = keyStringOf(put.key);
     // No limit may block its own change, or the compaction that frees its history.
-    if (key === KUBERNETES_COMPACTION_KEY || key.startsWith(LIMITS_FOLDER)) continue;
+    if (key === KUBERNETES_COMPACTION_KEY || key.startsWith(LIMIT_KEYS)) continue;
     if (!limits.isKnownFor(key)) return undefined;
     for (let limit = limits.innermost(key); limit !== undefined; limit = limits.around(limit)) {
       const bytes = putCost(put) + (put.ignoreValue ? (store.meters.describe(key, store.revision)?.bytes ?? 0) : 0);

@@ -1,9 +1,12 @@
 /**
- * The rule of one prefix's limit (docs/operations/maintenance.md). It has two thresholds.
+ * The rule of one prefix's limit (docs/operations/maintenance.md). It has four thresholds.
  *
  * - At the limit, a request is rejected if any of its branches would grow the prefix. Cleanup still
  *   passes, by a judgment that may be wrong (`limit-demand.ts`).
- * - At the ceiling, every put is rejected. That check guesses nothing: each put counts as a new key.
+ * - At the ceiling (`ceiling.ts`), every put is rejected. That check guesses nothing: each put counts
+ *   as a new key.
+ * - At `CLEANUP_SHARE` of the store's quota, cleanup is rejected too.
+ * - At `PENDING_SHARE` of the quota in pending writes, further ones wait.
  *
  * Invariant: a member proposes a put only if the prefix in its applied state, plus the member's own
  * pending puts, stays within the ceiling. A put is pending until it is applied or cannot be any
@@ -18,21 +21,29 @@
 import { bytesOfKey, utf8Text } from "../../base/bytes/bytes.ts";
 import { EtcdError, GrpcCode } from "../../base/errors.ts";
 import type { Revision } from "../../base/ids.ts";
-import { LIMIT_REACHED, type PrefixLimit } from "../../base/prefix-limit.ts";
+import { hasMuchHistory, LIMIT_REACHED, type PrefixLimit } from "../../base/prefix-limit.ts";
 import type { PrefixMeter } from "../../mvcc/index.ts";
+import { type Ceiling, type Dimension, decideCeiling, isSameLimit, SLACK } from "./ceiling.ts";
 
-/** Running a job writes about four times its size. The constant part is for tiny limits. */
-const CEILING = { factor: 5, bytes: 1 << 20, keys: 1000 } as const;
 /** Cleanup stops at this share of the quota. Two runaways leave a tenth more for a third. */
 const CLEANUP_SHARE = { usual: 0.9, ofRunaway: 0.8 } as const;
-/** A runaway exceeds both this multiple of its limit and this share of the quota. */
-const RUNAWAY = { factor: 3, share: 0.3 } as const;
+/** A runaway exceeds both shares. The first is three times an ordinary limit. */
+const RUNAWAY = { ofCeiling: 3 / 5, ofQuota: 0.3 } as const;
 /** The share of the quota that the other members together may have pending under one prefix. */
 const PENDING_SHARE = 1 / 40;
 /** A rejected write marks its limit as full for at most this long. */
 const REJECTED_MS = 15 * 60_000;
 
-export type Dimension = "bytes" | "keys";
+/** What the keys of a limit say. */
+export interface StoredLimit {
+  readonly setting: PrefixLimit;
+  readonly isSeparate: boolean;
+  /** It may be that of an earlier setting. */
+  readonly ceiling: Ceiling | undefined;
+  /** The mod revisions of the keys. */
+  readonly limitRevision: Revision;
+  readonly ceilingRevision: Revision;
+}
 
 /** What a branch of a request adds to a prefix, or what all pending requests add. */
 export interface Growth {
@@ -51,6 +62,7 @@ export interface StoreSpace {
 export class Limit {
   /** A snapshot from the leader replaces it. */
   meter: PrefixMeter;
+  stored: StoredLimit;
   bytesMax = Number.POSITIVE_INFINITY;
   keysMax = Number.POSITIVE_INFINITY;
   readonly pending: Growth = { bytes: 0, puts: 0, keys: 0 };
@@ -58,14 +70,15 @@ export class Limit {
   rejections = 0;
   /** Counts the changes of the limit, including its removal. */
   changes = 0;
-  /** The prefix's size when the limit was set. It falls if compactions leave the prefix smaller. */
-  #initial = { bytes: 0, keys: 0 };
+  #decided: Ceiling | undefined;
   /** When the prefix was last within its limit, or first seen beyond it since a compaction. */
   #fullSince: Revision | undefined;
   #rejected: { readonly growth: Growth; readonly atMs: number } | undefined;
 
-  constructor(meter: PrefixMeter) {
+  constructor(meter: PrefixMeter, stored: StoredLimit) {
     this.meter = meter;
+    this.stored = stored;
+    this.set(stored);
   }
 
   /** For messages. */
@@ -73,18 +86,16 @@ export class Limit {
     return JSON.stringify(utf8Text(bytesOfKey(this.meter.prefix)));
   }
 
-  /** Storing the same limit again does not raise the ceiling. */
-  set({ bytes = Number.POSITIVE_INFINITY, keys = Number.POSITIVE_INFINITY }: PrefixLimit, initial: Record<Dimension, number>): void {
+  set(stored: StoredLimit): void {
+    const { bytes = Number.POSITIVE_INFINITY, keys = Number.POSITIVE_INFINITY } = stored.setting;
+    [this.stored, this.#decided] = [stored, undefined];
     if (bytes === this.bytesMax && keys === this.keysMax) return;
-    [this.bytesMax, this.keysMax, this.#initial, this.#fullSince] = [bytes, keys, initial, undefined];
-    this.#rejected = undefined;
+    [this.bytesMax, this.keysMax, this.#fullSince, this.#rejected] = [bytes, keys, undefined, undefined];
     this.changes += 1;
   }
 
   /** Call it whenever the meter has followed a compaction. */
   onCompacted(): void {
-    const { bytes, keys } = this.meter;
-    this.#initial = { bytes: Math.min(bytes, this.#initial.bytes), keys: Math.min(keys, this.#initial.keys) };
     this.#fullSince = undefined;
     if (this.#rejected !== undefined && this.#fits(this.#rejected.growth)) this.#rejected = undefined;
   }
@@ -104,12 +115,24 @@ export class Limit {
     return !this.exceedsLimit("bytes", growth) && !this.exceedsLimit("keys", growth);
   }
 
-  ceiling(what: Dimension): number {
-    return CEILING.factor * this.#base(what) + (what === "bytes" ? CEILING.bytes : CEILING.keys);
+  /** Until then, neither the usage nor the ceiling is known. The number of keys always is. */
+  get isMeasured(): boolean {
+    return this.meter.isMeasured || this.bytesMax === Number.POSITIVE_INFINITY;
   }
 
-  #base(what: Dimension): number {
-    return what === "bytes" ? Math.max(this.bytesMax, this.#initial.bytes) : Math.max(this.keysMax, this.#initial.keys);
+  get isCeilingStored(): boolean {
+    return isSameLimit(this.stored.ceiling?.limit, this.stored.setting);
+  }
+
+  /** The stored ceiling, or the one to store. The limit must be measured. */
+  get decided(): Ceiling {
+    const { meter, stored } = this;
+    this.#decided ??= decideCeiling(stored.setting, { bytes: meter.currentBytes, keys: meter.keys }, stored.ceiling);
+    return this.#decided;
+  }
+
+  ceiling(what: Dimension): number {
+    return this.decided.ceiling[what] ?? Number.POSITIVE_INFINITY;
   }
 
   /** The revision from which updates count as cleanup. `revision` is the store's. */
@@ -146,7 +169,7 @@ export class Limit {
 
   /** Cleanup beyond a limit leaves the rest of the quota to the other prefixes. */
   allowsCleanup({ bytes }: Growth, { usedBytes, quotaBytes }: StoreSpace): boolean {
-    const runawayBytes = Math.max(RUNAWAY.factor * this.#base("bytes"), RUNAWAY.share * quotaBytes);
+    const runawayBytes = Math.max(RUNAWAY.ofCeiling * (this.ceiling("bytes") - SLACK.bytes), RUNAWAY.ofQuota * quotaBytes);
     const isRunaway = this.meter.bytes + this.pending.bytes + bytes > runawayBytes;
     return usedBytes + bytes < (isRunaway ? CLEANUP_SHARE.ofRunaway : CLEANUP_SHARE.usual) * quotaBytes;
   }
@@ -157,11 +180,13 @@ export class Limit {
    */
   errorFor(exceeded: Dimension, { bytes }: Growth): EtcdError {
     const { meter, bytesMax } = this;
+    const isHistory = hasMuchHistory(meter.currentBytes, meter.bytes - meter.currentBytes);
     let rest = `${bytesMax} bytes with the writes in flight; try again`;
     if (exceeded === "keys") rest = `${this.keysMax} keys; delete keys, or raise the limit`;
     else if (bytes > bytesMax) rest = `${bytesMax} bytes with this write alone; raise the limit`;
-    else if (meter.currentBytes + bytes > bytesMax) rest = `${bytesMax} bytes; delete keys and compact, or raise the limit`;
-    else if (meter.bytes + bytes > bytesMax) rest = `${bytesMax} bytes because of its history; writes resume after a compaction`;
+    else if (meter.currentBytes + bytes <= bytesMax && meter.bytes + bytes > bytesMax && isHistory)
+      rest = `${bytesMax} bytes because of its history; writes resume after a compaction`;
+    else if (meter.bytes + bytes > bytesMax) rest = `${bytesMax} bytes; delete keys and compact, or raise the limit`;
     return new EtcdError("prefix-limit", GrpcCode.FailedPrecondition, `${LIMIT_REACHED}${this.name} has reached its limit of ${rest}`);
   }
 }

@@ -6,13 +6,15 @@ import * as api from "../../api/index.ts";
 import type { CancelSignal, Slicer } from "../../base/async/slicer.ts";
 import { bytesOfKey, type KeyString, keyStringOf, utf8Text } from "../../base/bytes/bytes.ts";
 import { endOfPrefix } from "../../base/bytes/range-end.ts";
-import { LIMIT_FORM, LIMITS_FOLDER, parseLimit } from "../../base/prefix-limit.ts";
+import { CEILINGS_FOLDER, LIMIT_FORM, LIMIT_KEYS, LIMITS_FOLDER, parseLimit, SEPARATE_FOLDER } from "../../base/prefix-limit.ts";
 import type { MvccStore, PrefixMeter } from "../../mvcc/index.ts";
 import type { Parts } from "../member/parts.ts";
 import type { State } from "../state/state.ts";
-import { Limit } from "./limit.ts";
+import { parseCeiling } from "./ceiling.ts";
+import { Limit, type StoredLimit } from "./limit.ts";
 
-export const LIMITS_RANGE: readonly [KeyString, KeyString] = [LIMITS_FOLDER as KeyString, endOfPrefix(LIMITS_FOLDER as KeyString)];
+export const LIMIT_KEYS_RANGE: readonly [KeyString, KeyString] = [LIMIT_KEYS as KeyString, endOfPrefix(LIMIT_KEYS as KeyString)];
+const LIMITS_RANGE: readonly [KeyString, KeyString] = [LIMITS_FOLDER as KeyString, endOfPrefix(LIMITS_FOLDER as KeyString)];
 
 type LimitsParts = Parts<"shutdown" | "installer">;
 
@@ -65,14 +67,23 @@ export class PrefixLimits {
     return isListed && (unread.size === 0 || !unreadLengths.values().some((length) => unread.has(key.slice(0, length) as KeyString)));
   }
 
+  /** Whether the limit of exactly this prefix, if it has one, is read and measured. */
+  isMeasured(prefix: KeyString): boolean {
+    return this.#followed.isListed && !this.#followed.unread.has(prefix) && this.of(prefix)?.isMeasured !== false;
+  }
+
+  of(prefix: KeyString): Limit | undefined {
+    return this.#limits.get(prefix);
+  }
+
   /** The limit of the key's longest limited prefix. */
   innermost(key: KeyString): Limit | undefined {
     return this.#byMeter.get(this.#followed.store.meters.innermost(key));
   }
 
-  /** The limit of the next shorter prefix. */
+  /** The limit of the next shorter prefix, unless this one is separate. */
   around({ meter }: Limit): Limit | undefined {
-    return meter.outer && this.#byMeter.get(meter.outer);
+    return meter.isSeparate ? undefined : this.#byMeter.get(meter.outer);
   }
 
   /** Call this whenever the store has changed. */
@@ -88,7 +99,9 @@ export class PrefixLimits {
     const followed: Followed = { store, isListed, unread: new Map(), unreadLengths: new Set(), isWorking: false };
     for (const prefix of this.#limits.keys()) markUnread(followed, prefix);
     this.#byMeter = new Map();
-    store.meters.observe(LIMITS_RANGE[0], (key) => markUnread(followed, key.slice(LIMITS_FOLDER.length) as KeyString));
+    store.meters.observe(LIMIT_KEYS_RANGE[0], (key) =>
+      markUnread(followed, key.slice(key.indexOf("/", LIMIT_KEYS.length) + 1) as KeyString),
+    );
     return followed;
   }
 
@@ -133,32 +146,49 @@ export class PrefixLimits {
     // A long request runs in slices. Its changes are not visible yet, and no meter may be added.
     while (!store.isNewest(store.revision)) await slicer.pause();
     const changes = unread.get(prefix);
-    const key = bytesOfKey((LIMITS_FOLDER + prefix) as KeyString);
-    const [kv] = (await store.reads.range(api.RangeRequest.create({ key }), { signal })).kvs;
-    const setting = kv && parseLimit(utf8Text(kv.value));
-    // Going by the limit's revision, a restart cannot raise the ceiling.
-    const initial = kv && setting && (await store.meters.sizeAt(prefix, kv.modRevision, slicer));
+    const stored = await this.#readKeys(store, prefix, signal);
     while (!store.isNewest(store.revision)) await slicer.pause();
-    if (signal.aborted) return;
-    // A member of an earlier release, or etcd, accepts any value.
-    if (kv && !setting) this.#member.deps.logger.warn({ key: utf8Text(key), error: LIMIT_FORM }, "ignored an invalid limit");
-    if (unread.get(prefix) === changes) unread.delete(prefix);
+    // Its keys were read at different revisions if one has changed meanwhile.
+    if (signal.aborted || unread.get(prefix) !== changes) return;
+    unread.delete(prefix);
     const known = this.#limits.get(prefix);
-    const meter = known !== undefined && this.#byMeter.has(known.meter) ? known.meter : undefined;
-    if (setting === undefined || initial === undefined) {
+    let meter = known !== undefined && this.#byMeter.has(known.meter) ? known.meter : undefined;
+    if (meter !== undefined && meter.isSeparate !== stored?.isSeparate) {
+      this.#byMeter.delete(meter);
+      store.meters.remove(meter);
+      meter = undefined;
+    }
+    if (stored === undefined) {
       if (known !== undefined) known.changes += 1;
       this.#limits.delete(prefix);
-      this.#byMeter.delete(meter);
-      if (meter !== undefined) store.meters.remove(meter);
       return;
     }
     // `prefix` may be a sliced string, which V8 compares slowly.
-    const metered = meter ?? store.meters.add(keyStringOf(key.subarray(LIMITS_FOLDER.length)));
-    const limit = known ?? new Limit(metered);
-    limit.meter = metered;
-    limit.set(setting, initial);
+    meter ??= store.meters.add(keyStringOf(bytesOfKey(prefix)), stored.isSeparate);
+    const limit = known ?? new Limit(meter, stored);
+    limit.meter = meter;
+    limit.set(stored);
     this.#limits.set(prefix, limit);
-    this.#byMeter.set(metered, limit);
+    this.#byMeter.set(meter, limit);
+  }
+
+  async #readKeys(store: MvccStore, prefix: KeyString, signal: CancelSignal): Promise<StoredLimit | undefined> {
+    const read = async (folder: string): Promise<api.KeyValue | undefined> =>
+      (await store.reads.range(api.RangeRequest.create({ key: bytesOfKey((folder + prefix) as KeyString) }), { signal })).kvs[0];
+    const limit = await read(LIMITS_FOLDER);
+    const setting = limit && parseLimit(utf8Text(limit.value));
+    // A member of an earlier release, or etcd, accepts any value.
+    if (limit && !setting) this.#member.deps.logger.warn({ key: utf8Text(limit.key), error: LIMIT_FORM }, "ignored an invalid limit");
+    if (limit === undefined || setting === undefined) return undefined;
+    // A plain put or deletion of the limit's key leaves the other two behind.
+    const [ceiling, separate] = [await read(CEILINGS_FOLDER), await read(SEPARATE_FOLDER)];
+    return {
+      setting,
+      isSeparate: separate !== undefined && separate.modRevision >= limit.modRevision,
+      ceiling: ceiling !== undefined && ceiling.modRevision >= limit.createRevision ? parseCeiling(utf8Text(ceiling.value)) : undefined,
+      limitRevision: limit.modRevision,
+      ceilingRevision: ceiling?.modRevision ?? 0,
+    };
   }
 }
 

@@ -6,10 +6,13 @@
  * - P2: a prefix that gets only new keys, and no cleanup, stays within three times its limit.
  * - P3: three runaways with a tenth of the quota each raise no alarm.
  * - P4: once the faults and the clients have ended, no write counts as pending.
+ * - P5: a stricter limit never raises the ceiling.
+ * - P6: an acknowledged limit has one ceiling on all members, also after their restarts.
  */
 import * as api from "../../../src/api/index.ts";
 import type { KeyString } from "../../../src/base/bytes/bytes.ts";
 import { LIMITS_FOLDER } from "../../../src/base/prefix-limit.ts";
+import type { Limit } from "../../../src/server/space/limit.ts";
 import type { Dice } from "./dice.ts";
 import { scheduleFaults } from "./faults.ts";
 import type { Machine } from "./machine.ts";
@@ -23,11 +26,14 @@ const QUOTA_BYTES = 10e6;
 const FAULTS_MS = 8000;
 const LOAD_MS = 13_000;
 const NEW_KEYS_ONLY = "new/";
+const LOWERED = "lowered/";
 const LOCK = bytesOf("lock");
 
 /** Each prefix has a limit in one dimension. */
 const SCENARIOS = {
   keys: { what: "keys", max: 120, ceiling: 5 * 120 + 1000, prefixes: ["any/", NEW_KEYS_ONLY], puts: 120, valueBytes: 0 },
+  // An operator lowers this limit again and again.
+  lowered: { what: "keys", max: 120, ceiling: 5 * 120 + 1000, prefixes: [LOWERED], puts: 120, valueBytes: 0 },
   bytes: { what: "bytes", max: 1e6, ceiling: 5e6 + 2 ** 20, prefixes: ["a/", "b/", "c/"], puts: 2, valueBytes: 50_000 },
 } as const;
 
@@ -38,12 +44,22 @@ export interface LimitReport {
   /** The greatest usage of any prefix, as a multiple of its limit. */
   readonly peak: number;
   readonly timeouts: number;
+  /** The limits whose ceiling was checked. */
+  readonly changes: number;
+}
+
+/** An acknowledged limit. */
+interface Change {
+  /** As the first member had it. */
+  ceiling?: number;
 }
 
 class LimitTrial {
   peak = 0;
   timeouts = 0;
   isDone = false;
+  /** By the revision of the limit's key, in ascending order. */
+  readonly changes = new Map<number, Change>();
   readonly #world: World;
   readonly #scenario: (typeof SCENARIOS)[LimitScenario];
   readonly #folders: string[] = [];
@@ -66,7 +82,8 @@ class LimitTrial {
       world.violate("setup", "a member has not read the limits");
     scheduleFaults(world);
     const endMs = world.now + LOAD_MS;
-    await Promise.all(Array.from({ length: 4 }, (_, client) => this.#write(world.random(91, client), endMs)));
+    const writers = Array.from({ length: 4 }, (_, client) => this.#write(world.random(91, client), endMs));
+    await Promise.all([...writers, prefixes[0] === LOWERED && this.#lower(world.random(92, 0), endMs)]);
     const isIdle = (): boolean =>
       world.machines.every(({ server }) => server?.prefixLimits.every(({ pending }) => Object.values(pending).every((one) => one === 0)));
     if (!(await world.until(isIdle, 120_000, 500))) world.violate("P4", "a write still counts as pending");
@@ -82,6 +99,37 @@ class LimitTrial {
       this.peak = Math.max(this.peak, meter[what] / max);
       const [check, bound] = meter.prefix === NEW_KEYS_ONLY ? ["P2", MEMBERS * max] : ["P1", MEMBERS * ceiling];
       if (meter[what] > bound) world.violate(check, `${meter.prefix} has ${meter[what]} ${what}, more than ${bound}`);
+    }
+    for (const limit of server?.prefixLimits ?? []) this.#checkCeiling(limit);
+  }
+
+  #checkCeiling(limit: Limit): void {
+    const { limitRevision, ceilingRevision } = limit.stored;
+    const change = this.changes.get(limitRevision);
+    // The member may not have read the ceiling yet.
+    if (change === undefined || ceilingRevision <= limitRevision) return;
+    const ceiling = limit.ceiling("keys");
+    change.ceiling ??= ceiling;
+    if (ceiling !== change.ceiling) this.#world.violate("P6", `one limit has the ceilings ${change.ceiling} and ${ceiling}`);
+    for (const [revision, { ceiling: earlier = ceiling }] of this.changes)
+      if (revision < limitRevision && earlier < ceiling) this.#world.violate("P5", `the ceiling rose from ${earlier} to ${ceiling}`);
+  }
+
+  /** The comparison keeps a delayed request from raising the limit again. */
+  async #lower(dice: Dice, endMs: number): Promise<void> {
+    const world = this.#world;
+    const key = bytesOf(LIMITS_FOLDER + LOWERED);
+    // Values with as many digits sort by their number.
+    for (let keys = 119; world.now < endMs && keys >= 100; keys -= 1) {
+      const value = bytesOf(JSON.stringify({ keys }));
+      const request = api.TxnRequest.create({
+        compare: [api.Compare.create({ key, target: api.CompareTarget.VALUE, result: api.CompareResult.GREATER, value })],
+        success: [api.RequestOp.create({ requestPut: api.PutRequest.create({ key, value }) })],
+      });
+      const machine = dice.pick(world.machines);
+      const result = machine.life?.ready ? await world.call(dice, machine, 1000, ({ kv }, context) => kv.txn(request, context)) : undefined;
+      if (result?.ok && result.value.succeeded) this.changes.set(result.value.header?.revision ?? 0, {});
+      await world.sleep(dice.between(200, 2500));
     }
   }
 
@@ -157,5 +205,6 @@ export async function runLimitTrial(seed: number, scenario: LimitScenario): Prom
       resolve();
     }),
   );
-  return { violation: world.violation?.message, peak: trial.peak, timeouts: trial.timeouts };
+  const changes = [...trial.changes.values()].filter(({ ceiling }) => ceiling !== undefined).length;
+  return { violation: world.violation?.message, peak: trial.peak, timeouts: trial.timeouts, changes };
 }

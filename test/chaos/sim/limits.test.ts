@@ -15,16 +15,22 @@ it.for(seeds(10))("limits hold under timeouts, stalls and leader changes: seed %
   }
 });
 
+it.for(seeds(10))("ceilings hold while a limit is lowered and members restart: seed %i", { timeout: 180_000 }, async (seed) => {
+  const { violation, changes } = await sound(seed, "lowered");
+  expect([violation, changes > 0]).toEqual([undefined, true]);
+});
+
 const MUTANTS = [
-  ["limit-judges-selected-branch", "P2"],
-  ["limit-forgets-abandoned-writes", "P2"],
-  ["ceiling-trusts-deletions", "P1"],
+  ["limit-judges-selected-branch", "keys", "P2"],
+  ["limit-forgets-abandoned-writes", "keys", "P2"],
+  ["ceiling-trusts-deletions", "keys", "P1"],
+  ["stricter-limit-raises-ceiling", "lowered", "P5"],
+  ["restart-decides-ceiling", "lowered", "P6"],
 ] as const;
 
-it.for(IS_FULL ? MUTANTS : [])("the trial detects %s", { timeout: 180_000 }, async ([mutant, check]) => {
+it.for(IS_FULL ? MUTANTS : [])("the trial detects %s", { timeout: 180_000 }, async ([mutant, scenario, check]) => {
   const faulty = await trialWith(mutant);
   let violation: string | undefined;
-  // The first seed found all three when this was written.
-  for (let seed = 7; seed < 30 && violation === undefined; seed += 1) ({ violation } = await faulty(seed, "keys"));
+  for (let seed = 7; seed < 30 && violation === undefined; seed += 1) ({ violation } = await faulty(seed, scenario));
   expect(violation).toMatch(new RegExp(`^${check}:`));
 });

@@ -74,7 +74,8 @@ async function compareWithModel(seed: number, Harness = MvccHarness): Promise<vo
     if (random.below(3) === 0) await harness.restart();
     const { store } = harness;
     for (const meter of store.meters.all.filter(() => random.below(4) === 0)) store.meters.remove(meter);
-    for (const one of PREFIXES) if (random.below(4) > 0 && !store.meters.all.some(({ prefix }) => prefix === one)) store.meters.add(one);
+    for (const one of PREFIXES)
+      if (random.below(4) > 0 && !store.meters.all.some(({ prefix }) => prefix === one)) store.meters.add(one, random.below(3) === 0);
     const prefix = pick(PREFIXES);
     const expected = model.ofPrefix(prefix);
     const walks = Promise.all([usageOf(store, prefix), settle(store)]);
@@ -84,8 +85,11 @@ async function compareWithModel(seed: number, Harness = MvccHarness): Promise<vo
     }
     expect((await walks)[0].total).toMatchObject(expected);
     await settle(store);
-    for (const { prefix, keys, currentBytes, bytes } of store.meters.all)
-      expect({ keys, currentBytes, historyBytes: bytes - currentBytes }, prefix).toEqual(model.ofPrefix(prefix));
+    for (const { prefix, keys, currentBytes, bytes } of store.meters.all) {
+      const separate = store.meters.all.filter((one) => one.isSeparate && one.prefix.length > prefix.length);
+      const counts = (key: string): boolean => key.startsWith(prefix) && !separate.some((one) => key.startsWith(one.prefix));
+      expect({ keys, currentBytes, historyBytes: bytes - currentBytes }, prefix).toEqual(model.of(counts));
+    }
 
     const { total, folders, loose, keys } = await usageOf(store, prefix);
     for (const { key, ...usage } of folders) expect(usage, key).toEqual(model.ofPrefix(key));

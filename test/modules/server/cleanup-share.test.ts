@@ -39,5 +39,6 @@ it("stops a runaway with a tenth of the quota at 80 %", async () => {
         .do(op.delete(`a/${n - 1}`), op.put(`a/${n}`, "x".repeat(PERCENT)))
         .commit();
   }).rejects.toMatchObject({ reason: "prefix-limit" });
-  expect(Math.ceil(server.server.state.sizeInUse / PERCENT)).toBe(80);
+  // The rejected write would have added a little more than 1 %.
+  expect(server.server.state.sizeInUse / PERCENT).toSatisfy((percent: number) => percent > 78.9 && percent < 80);
 });

@@ -236,7 +236,8 @@ it("reads only the limit that has changed", async () => {
   const reads = vi.spyOn(server.server.store.reads, "range");
   await setLimit(client, "a/", { keys: 1 });
   expect([await outcomeOf(client.put("a/1/k", "")), await outcomeOf(client.put("a/2/k", ""))]).toEqual(["ok", "prefix-limit"]);
-  expect(reads.mock.settledResults.map(({ value }) => value.kvs.length)).toEqual([1]);
+  // Its three keys, before and after the ceiling is stored.
+  expect(reads.mock.settledResults.map(({ value }) => value.kvs.length)).toEqual([1, 0, 0, 1, 1, 0]);
   await client.maintenance.removeLimit("a/");
   expect([await outcomeOf(client.put("a/2/k", "")), await outcomeOf(client.put("a/2/l", ""))]).toEqual(["ok", "prefix-limit"]);
 });
@@ -257,29 +258,20 @@ it("accepts more concurrent updates than the ceiling has keys", async () => {
   expect(new Set(await Promise.all(Array.from({ length: 1100 }, () => outcomeOf(client.put("a/k", "")))))).toEqual(new Set(["ok"]));
 });
 
-it("accepts cleanup in a prefix whose history had exceeded the ceiling before the limit was set", async () => {
-  const etcd = await startTestEtcd();
-  onTestFinished(() => etcd.close());
-  const { client } = etcd;
-  await client.put("a/object", "x".repeat(100));
-  for (let n = 0; n < 30; n += 1) await client.put("a/hot", "x".repeat(100_000));
-  await client.put(`${LIMITS_FOLDER}a/`, JSON.stringify({ bytes: 200_000 }));
-  await client.put("a/object", "y".repeat(100));
-  await expect(client.put("a/new", "")).rejects.toMatchObject({ reason: "prefix-limit" });
-});
-
 it("delays no write outside the limits while it reads many of them", async () => {
   await using etcd = await startTestEtcd({ config: { maxTxnOps: 300 } });
   const { client, server } = etcd;
-  const { meters } = server.server.store;
-  const measured = Promise.withResolvers<{ bytes: number; keys: number }>();
-  vi.spyOn(meters, "sizeAt").mockReturnValueOnce(measured.promise);
-  await client
+  const { reads } = server.server.store;
+  const [range, isRead] = [reads.range.bind(reads), Promise.withResolvers<void>()];
+  const spy = vi.spyOn(reads, "range").mockImplementationOnce((...given) => isRead.promise.then(() => range(...given)));
+  const setting = client
     .txn()
     .do(...Array.from({ length: 300 }, (_, n) => op.put(`${LIMITS_FOLDER}a/${n}/`, '{"bytes":1}')))
     .commit();
+  await eventually("the member reads the first limit", () => spy.mock.calls.length > 0);
   const limited = outcomeOf(client.put("a/299/k", ""));
   const unlimited = await outcomeOf(client.put("a/300/k", ""));
-  measured.resolve({ bytes: 0, keys: 0 });
+  isRead.resolve();
+  await setting;
   expect([unlimited, await limited]).toEqual(["ok", "prefix-limit"]);
 }, 60_000);

@@ -1,6 +1,7 @@
 /** Checks of the limits of prefixes. */
 
 import type { PrefixSpace } from "../../../api/diagnostics.contract.ts";
+import { hasMuchHistory } from "../../../base/prefix-limit.ts";
 import { count, plural, size } from "../../../base/text/amounts.ts";
 import { type Check, finding, namesOf } from "../subject.ts";
 import { HIGH_SHARE } from "./storage.ts";
@@ -55,7 +56,8 @@ function remedyFor({ keys, currentBytes, historyBytes, limitBytes = UNLIMITED, l
   const keysMax = rejected === undefined ? HIGH_SHARE * limitKeys : limitKeys - rejected.keys;
   if (bytesMax < 0 || keysMax < 0) return `That write is larger than the limit. Raise ${raise}`;
   if (currentBytes + historyBytes <= bytesMax) return `Delete keys there, or raise ${raise}`;
-  if (currentBytes > bytesMax || (keys > keysMax && rejected?.keys !== 0)) return `Delete keys there and then compact, or raise ${raise}`;
+  if (currentBytes > bytesMax || !hasMuchHistory(currentBytes, historyBytes) || (keys > keysMax && rejected?.keys !== 0))
+    return `Delete keys there and then compact, or raise ${raise}`;
   return `${size(historyBytes)} of it is history. Compact (holdfastctl compact REVISION), or raise ${raise}`;
 }
 

@@ -59,11 +59,18 @@ describe("holdfastctl", { timeout: 60_000 }, () => {
       stderr: expect.stringContaining("no member compacts"),
     });
     expect(await ctl("put a/3 x")).toMatchObject({ status: 1, stderr: expect.stringContaining("has reached its limit of 2 keys") });
-    expect((await ctl("limit list")).stdout).toMatch(/\n"a\/" +2 +2\.\d kB +1\.\d kB +3\.\d kB +1\.0 MB \(0 %\), 2 keys \(100 %\)\n$/);
+    expect((await ctl("limit list")).stdout).toMatch(
+      /\n"a\/" +2 +2\.\d kB +1\.\d kB +3\.\d kB +1\.0 MB \(0 %\), 2 keys \(100 %\) +6\.0 MB, 1,010 keys\n$/,
+    );
     expect((await ctl("usage --limit 1")).stdout).toMatch(/FOLDER.*\n"a\/".*\n\(in no folder\) +1 [\s\S]*Not listed: 2 smaller folders/);
     expect(JSON.parse((await ctl("usage b/ -w json")).stdout)).toMatchObject({ total: { key: btoa("b/"), keys: 1 } });
     for (const command of ["usage", "limit list", "limit set b/ --keys 9"])
       for (const format of ["table", "fields", "json", "protobuf"]) expect((await ctl(`${command} -w ${format}`)).status).toBe(0);
+    expect((await ctl("limit set a/b/ --keys 1 --separate")).stdout).toBe('Prefix "a/b/" is limited to 1 key, separately\n');
+    expect([(await ctl("put a/b/1 x")).status, (await ctl("limit list")).stdout]).toEqual([
+      0,
+      expect.stringContaining("(100 %), separate"),
+    ]);
     expect([(await ctl("limit remove a/")).status, (await ctl("limit remove a/")).status, (await ctl("put a/3 x")).status]).toEqual([
       0, 1, 0,
     ]);
@@ -94,7 +101,7 @@ describe("holdfastctl", { timeout: 60_000 }, () => {
     const ctl = ctlAt(`--endpoints=${cluster.first.spec.clientUrl}`);
     expect(await ctl("usage")).toMatchObject({ status: 1, stderr: expect.stringContaining("because it runs etcd") });
     expect(await ctl("limit set a/ --keys 5")).toMatchObject({ status: 0, stderr: expect.stringContaining("does not enforce limits") });
-    expect((await ctl("limit list")).stdout).toMatch(/"a\/"( +-){4} +5 keys\n/);
+    expect((await ctl("limit list")).stdout).toMatch(/"a\/"( +-){4} +5 keys +-\n/);
   });
 });
 
