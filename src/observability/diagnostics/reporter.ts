@@ -65,7 +65,7 @@ export class Reporter {
   /** Like Status, it is open to every user. Only root sees others' prefixes, clients and roles. */
   async report(context: CallContext): Promise<ClusterReport> {
     const { core } = this.#member.requests;
-    core.admit(context, { learnerMay: true, healingMay: true });
+    core.requireServing(context, { learnerMay: true, healingMay: true });
     const caller = await core.access.requireUser(context);
     const isRoot = caller === undefined || core.state.auth.adminError(caller.username) === undefined;
     const permissions = core.access.userPermissions(caller);

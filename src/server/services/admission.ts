@@ -24,7 +24,7 @@ import { type ChangesCore, checkLimitChange, type LimitChange, storeCeilings } f
 import { checkLimits, type LimitedWrite, type LimitsCore } from "./limit-checks.ts";
 import { checkWriter } from "./write-permissions.ts";
 
-export type AdmissionCore = LimitsCore & ChangesCore & Pick<ServiceCore, "admission">;
+export type AdmissionCore = LimitsCore & ChangesCore & Pick<ServiceCore, "jobAdmission">;
 
 /** Must pass `reservation` on with each proposal. */
 export type Execute<Request, Response> = (
@@ -93,7 +93,7 @@ export class Admission {
   ): Promise<Response> {
     const costBytes = costOf(request);
     const checkJobs =
-      costBytes > 0 && "success" in request ? this.#core.admission?.checkFor(request, costBytes, this.#pending.bytes) : undefined;
+      costBytes > 0 && "success" in request ? this.#core.jobAdmission?.checkFor(request, costBytes, this.#pending.bytes) : undefined;
     const write: Write<Request> = {
       request,
       context,
@@ -141,7 +141,7 @@ export class Admission {
   /** Nothing may be awaited between the last verdict and this call. */
   #proceed<Request extends WriteRequest, Response>(write: Write<Request>, execute: Execute<Request, Response>): Promise<Response> {
     const { request, context, costBytes } = write;
-    const space = costBytes > 0 ? this.#core.space.admit(costBytes, context) : undefined;
+    const space = costBytes > 0 ? this.#core.space.checkWrite(costBytes, context) : undefined;
     const pending = write.demands.length > 0 || write.checkJobs !== undefined ? new PendingWrite(this.#pending, write) : undefined;
     try {
       const response = space === undefined ? execute(request, context, pending) : later(space, execute, request, context, pending);

@@ -15,7 +15,7 @@ import type { ServiceCore } from "./core.ts";
 /** The parts of the member that this service uses. */
 export type AuthCore = Pick<
   ServiceCore,
-  "access" | "state" | "byEtcdRules" | "admit" | "linearizable" | "propose" | "clock" | "logger" | "header" | "space"
+  "access" | "state" | "byEtcdRules" | "requireServing" | "linearizable" | "propose" | "clock" | "logger" | "header" | "space"
 >;
 
 /** Many clients may log in together, so the wait for a hash may exceed the request timeout. */
@@ -45,20 +45,20 @@ export function createAuthService(core: AuthCore, deps: AuthDependencies): AuthS
 
   /** For changes whose response has only a header. */
   async function change(request: RaftRequestOf<AuthRequestKind>, context: CallContext): Promise<{ header: api.ResponseHeader }> {
-    core.admit(context);
-    if (GROWING.has(request.kind)) core.space.admitRecord();
+    core.requireServing(context);
+    if (GROWING.has(request.kind)) core.space.checkRecord();
     const { revision } = await propose(request, context);
     return { header: core.header(revision) };
   }
 
   async function authStatus(request: api.AuthStatusRequest, context: CallContext): Promise<api.AuthStatusResponse> {
-    core.admit(context);
+    core.requireServing(context);
     const { response, revision } = await propose(raftRequest("auth-status", request), context);
     return api.AuthStatusResponse.create({ header: core.header(revision), ...response });
   }
 
   async function authenticate(request: api.AuthenticateRequest, context: CallContext): Promise<api.AuthenticateResponse> {
-    core.admit(context);
+    core.requireServing(context);
     const barrier = core.linearizable(signalOf(context));
     if (barrier !== undefined) await barrier;
     return within(context, (signal) => logIn(request, signal));
@@ -127,7 +127,7 @@ export function createAuthService(core: AuthCore, deps: AuthDependencies): AuthS
   }
 
   async function userAdd(request: api.AuthUserAddRequest, context: CallContext): Promise<api.AuthUserAddResponse> {
-    core.admit(context);
+    core.requireServing(context);
     const noPassword = request.options?.noPassword === true;
     const hashedPassword = noPassword ? "" : await hashNew(request.password, context);
     const body = api.AuthUserAddRequest.create({ name: request.name, options: request.options, hashedPassword });
@@ -138,7 +138,7 @@ export function createAuthService(core: AuthCore, deps: AuthDependencies): AuthS
     request: api.AuthUserChangePasswordRequest,
     context: CallContext,
   ): Promise<api.AuthUserChangePasswordResponse> {
-    core.admit(context);
+    core.requireServing(context);
     // Sic: an empty password is not hashed, and a hash given instead of one is taken as it is.
     const hashedPassword = request.password === "" ? request.hashedPassword : await hashNew(request.password, context);
     const body = api.AuthUserChangePasswordRequest.create({ name: request.name, hashedPassword });
@@ -146,25 +146,25 @@ export function createAuthService(core: AuthCore, deps: AuthDependencies): AuthS
   }
 
   async function userGet(request: api.AuthUserGetRequest, context: CallContext): Promise<api.AuthUserGetResponse> {
-    core.admit(context);
+    core.requireServing(context);
     const { response, revision } = await propose(raftRequest("auth-user-get", request), context);
     return api.AuthUserGetResponse.create({ header: core.header(revision), roles: [...response] });
   }
 
   async function userList(request: api.AuthUserListRequest, context: CallContext): Promise<api.AuthUserListResponse> {
-    core.admit(context);
+    core.requireServing(context);
     const { response, revision } = await propose(raftRequest("auth-user-list", request), context);
     return api.AuthUserListResponse.create({ header: core.header(revision), users: [...response] });
   }
 
   async function roleGet(request: api.AuthRoleGetRequest, context: CallContext): Promise<api.AuthRoleGetResponse> {
-    core.admit(context);
+    core.requireServing(context);
     const { response, revision } = await propose(raftRequest("auth-role-get", request), context);
     return api.AuthRoleGetResponse.create({ header: core.header(revision), perm: [...response] });
   }
 
   async function roleList(request: api.AuthRoleListRequest, context: CallContext): Promise<api.AuthRoleListResponse> {
-    core.admit(context);
+    core.requireServing(context);
     const { response, revision } = await propose(raftRequest("auth-role-list", request), context);
     return api.AuthRoleListResponse.create({ header: core.header(revision), roles: [...response] });
   }

@@ -23,7 +23,7 @@ function followerOf(answers: Error[]): ServiceCore {
         return { cancel: () => clearImmediate(pending) };
       },
     },
-    admit: () => undefined,
+    requireServing: () => undefined,
     access: { requireRoot: async () => undefined, requireUser: async () => undefined },
     deadline: () => ({ signal: new AbortController().signal, done: () => undefined }),
     linearizable: () => undefined,

@@ -28,7 +28,7 @@ export type ClusterCore = Pick<
   | "tenure"
   | "isLeader"
   | "raftStatus"
-  | "admit"
+  | "requireServing"
   | "linearizable"
   | "proposeMemberChange"
   | "requestPeer"
@@ -48,7 +48,7 @@ const PROMOTED_THERE_POLL_MS = 10;
 /** The Cluster service (docs/reference/semantics.md, "Members"). Its headers carry no revision. */
 export function createClusterService(core: ClusterCore): ClusterService {
   async function memberAdd(request: api.MemberAddRequest, context: CallContext): Promise<api.MemberAddResponse> {
-    core.admit(context);
+    core.requireServing(context);
     const peerUrls = checkMemberUrls(request.peerUrls);
     await checkChange(context, () => checkAdd(core, request.isLearner, context));
     const id = memberIdOf(peerUrls, String(Math.floor(core.clock.wallMs() / 1000)));
@@ -58,7 +58,7 @@ export function createClusterService(core: ClusterCore): ClusterService {
   }
 
   async function memberRemove(request: api.MemberRemoveRequest, context: CallContext): Promise<api.MemberRemoveResponse> {
-    core.admit(context);
+    core.requireServing(context);
     const id = request.id as MemberId;
     let isConclusive = false;
     const check = async (): Promise<void> => {
@@ -74,7 +74,7 @@ export function createClusterService(core: ClusterCore): ClusterService {
   }
 
   async function memberUpdate(request: api.MemberUpdateRequest, context: CallContext): Promise<api.MemberUpdateResponse> {
-    core.admit(context);
+    core.requireServing(context);
     await requireCurrentRoot(core, context);
     rejectZeroId(request.id as MemberId);
     // Any strings are stored as they are: etcd checks no syntax here.
@@ -84,7 +84,7 @@ export function createClusterService(core: ClusterCore): ClusterService {
   }
 
   async function memberList(request: api.MemberListRequest, context: CallContext): Promise<api.MemberListResponse> {
-    core.admit(context);
+    core.requireServing(context);
     if (request.linearizable) {
       const barrier = core.linearizable(signalOf(context));
       if (barrier !== undefined) await barrier;
@@ -98,7 +98,7 @@ export function createClusterService(core: ClusterCore): ClusterService {
   }
 
   async function memberPromote(request: api.MemberPromoteRequest, context: CallContext): Promise<api.MemberPromoteResponse> {
-    core.admit(context);
+    core.requireServing(context);
     await core.access.requireRoot(context);
     const response = await onLeader(core, MEMBER_PROMOTE, request, context, ({ reason }) =>
       reason === "member-not-learner" ? memberList(api.MemberListRequest.create({ linearizable: true }), context) : undefined,

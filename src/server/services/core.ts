@@ -29,7 +29,7 @@ import type { State } from "../state/state.ts";
 import type { Access } from "./access.ts";
 import type { OversizedResponses } from "./oversized-responses.ts";
 
-export interface AdmitOptions {
+export interface ServingOptions {
   readonly learnerMay?: boolean;
   readonly healingMay?: boolean;
   readonly fencedMay?: boolean;
@@ -48,11 +48,11 @@ export interface ServiceCore {
   /** See `ServerDependencies.realWallMs`. */
   realWallMs(): number;
   readonly compaction: CompactionRunner;
-  readonly space: Pick<SpaceGuard, "admit" | "admitRecord" | "limits" | "prefixCompactor" | "view">;
+  readonly space: Pick<SpaceGuard, "checkWrite" | "checkRecord" | "limits" | "prefixCompactor" | "view">;
   readonly pool: BytePool;
   readonly scheduler: Scheduler;
   readonly oversized: OversizedResponses;
-  readonly admission: TxnAdmission | undefined;
+  readonly jobAdmission: TxnAdmission | undefined;
   readonly pressure: Pressure;
   readonly requestTimeoutMs: number;
   readonly backup: ContinuousBackup | undefined;
@@ -79,7 +79,7 @@ export interface ServiceCore {
    * `healingMay`), is fenced (unless `healingMay` or `fencedMay`), is a learner (unless
    * `learnerMay`), or has no leader and the call requires one.
    */
-  admit(context: CallContext, options?: AdmitOptions): void;
+  requireServing(context: CallContext, options?: ServingOptions): void;
   /** Why this running member cannot serve clients. Undefined if it can. */
   readonly outage: string | undefined;
   /** See `ClusterManager.statusError`. */

@@ -22,7 +22,10 @@ const POLL_MS = 20;
 const WITHOUT_LEADER =
   "holdfast: this member has defragmented its store, but has no leader and may still hold data that the cluster has removed; to erase that data, defragment again when it has a leader";
 
-type DefragmentCore = Pick<ServiceCore, "clock" | "access" | "admit" | "leader" | "linearizable" | "reading" | "onTimed" | "logger">;
+type DefragmentCore = Pick<
+  ServiceCore,
+  "clock" | "access" | "requireServing" | "leader" | "linearizable" | "reading" | "onTimed" | "logger"
+>;
 
 export interface DefragmentDependencies {
   /** See `IndexSaver.discard`. */
@@ -65,7 +68,7 @@ export function createDefragment(core: DefragmentCore, deps: DefragmentDependenc
       return true;
     } catch (error) {
       if (!(error instanceof BackendClosedError)) throw error;
-      core.admit({});
+      core.requireServing({});
       await pause(clock, POLL_MS, undefined);
       return false;
     }
@@ -98,7 +101,7 @@ export function createDefragment(core: DefragmentCore, deps: DefragmentDependenc
   }
 
   return async (_request, context) => {
-    core.admit(context);
+    core.requireServing(context);
     await core.access.requireRoot(context);
     const isCurrent = await catchUp(context.signal);
     if (!isCurrent) logger.warn({}, "defragmenting without a leader; data that other members have removed may remain");

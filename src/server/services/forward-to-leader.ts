@@ -19,7 +19,7 @@ export interface LeaderCall<Request extends object, Response extends object, Cor
   handle(core: Core, request: Request, context: CallContext & { readonly signal: AbortSignal }): Promise<Response>;
 }
 
-export type LeaderCore = Pick<ServiceCore, "clock" | "memberId" | "leader" | "tenure" | "admit" | "requestPeer" | "deadline">;
+export type LeaderCore = Pick<ServiceCore, "clock" | "memberId" | "leader" | "tenure" | "requireServing" | "requestPeer" | "deadline">;
 
 const RETRY_MS = 50;
 
@@ -54,7 +54,7 @@ export async function onLeader<Request extends object, Response extends object, 
         core.leader === NO_MEMBER && isTimeout(signal) ? rpcError("no-leader") : signal.reason,
       );
       // A member that has stopped will never learn of a new leader.
-      core.admit({});
+      core.requireServing({});
     }
   } finally {
     deadline.done();

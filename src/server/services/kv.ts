@@ -29,7 +29,7 @@ export type KvCore = Pick<
   | "state"
   | "byEtcdRules"
   | "backup"
-  | "admit"
+  | "requireServing"
   | "linearizable"
   | "serializable"
   | "propose"
@@ -53,7 +53,7 @@ export function createKvService(core: KvCore): KvService {
     const started = core.clock.monotonicMs();
     let response: api.RangeResponse | undefined;
     try {
-      core.admit(context, { learnerMay: request.serializable });
+      core.requireServing(context, { learnerMay: request.serializable });
       checkRange(request);
       const barrier = request.serializable ? core.serializable() : core.linearizable(signalOf(context));
       if (barrier !== undefined) await barrier;
@@ -89,7 +89,7 @@ export function createKvService(core: KvCore): KvService {
   }
 
   async function* rangeStream(request: api.RangeRequest, context: CallContext): AsyncGenerator<api.RangeStreamResponse> {
-    core.admit(context);
+    core.requireServing(context);
     checkRange(request);
     checkRangeStream(request);
     const barrier = request.serializable ? core.serializable() : core.linearizable(signalOf(context));
@@ -102,7 +102,7 @@ export function createKvService(core: KvCore): KvService {
   function admitted<Request extends WriteRequest, Response>(execute: Execute<Request, Response>) {
     return (request: Request, context: CallContext): Promise<Response> => {
       try {
-        core.admit(context);
+        core.requireServing(context);
         return admission.run(request, context, execute);
       } catch (error) {
         return Promise.reject(error);
@@ -219,7 +219,7 @@ export function createKvService(core: KvCore): KvService {
   }
 
   async function compact(request: api.CompactionRequest, context: CallContext): Promise<api.CompactionResponse> {
-    core.admit(context);
+    core.requireServing(context);
     await requireCurrentRoot(core, context);
     if (core.backup !== undefined) await core.backup.beforeCompaction(request.revision);
     const { revision } = await core.propose<Applied<undefined>>(raftRequest("compaction", request), context);

@@ -19,7 +19,7 @@ function laggingMember() {
   const lessor = { exists: () => keys.length > 0, approvalsOf: () => undefined, keyCountOf: () => keys.length, attachedKeys: () => keys };
   const core = {
     config: { electionMs: 1000, heartbeatMs: 100 },
-    admit: () => undefined,
+    requireServing: () => undefined,
     access,
     state: { lessor, store: { revision: 1 } },
     caughtUp: async () => keys.push("key"),
@@ -75,7 +75,7 @@ it("a user grants a missing lease only if it may delete the keys that name it", 
     ...laggingMember().core,
     access: { requireUser: async () => ({}), leasePermissions: () => Permissions.of([], [pointInterval(own)]) },
     state: { lessor },
-    space: { admit: () => undefined },
+    space: { checkWrite: () => undefined },
     propose: async () => ({ response: { id: 1n, ttl: 60 } }),
   } as unknown as ServiceCore;
   const { leaseGrant } = createLeaseService(core, seededRandom(1));
@@ -95,7 +95,7 @@ it.for(["leaseTimeToLive", "leaseGrant"] as const)("%s uses a permission that th
       access.revision += 1;
       access.leasePermissions = () => Permissions.of([], [pointInterval(key)]);
     },
-    space: { admit: () => undefined },
+    space: { checkWrite: () => undefined },
     propose: async () => ({ response: { id: 7n, ttl: 60 } }),
     leases: { awaitCurrent: () => undefined, revokeIfOverdue: () => undefined },
   } as unknown as ServiceCore;

@@ -28,7 +28,7 @@ export type LeaseCore = Pick<
   | "state"
   | "leader"
   | "tenure"
-  | "admit"
+  | "requireServing"
   | "propose"
   | "requestPeer"
   | "deadline"
@@ -51,8 +51,8 @@ export function createLeaseService(core: LeaseCore, random: Random): LeaseServic
   const ttlMin = minimumTtlSeconds(Math.floor(electionMs / heartbeatMs), heartbeatMs);
 
   async function leaseGrant(request: api.LeaseGrantRequest, context: CallContext): Promise<api.LeaseGrantResponse> {
-    core.admit(context);
-    const space = core.space.admit(GRANT_COST_BYTES, context);
+    core.requireServing(context);
+    const space = core.space.checkWrite(GRANT_COST_BYTES, context);
     if (space !== undefined) await space;
     const caller = await core.access.requireUser(context);
     if (caller !== undefined && request.id !== 0n) await requireGrantable(core, request.id as LeaseId, context);
@@ -65,14 +65,14 @@ export function createLeaseService(core: LeaseCore, random: Random): LeaseServic
   }
 
   async function leaseRevoke(request: api.LeaseRevokeRequest, context: CallContext): Promise<api.LeaseRevokeResponse> {
-    core.admit(context);
+    core.requireServing(context);
     await core.access.requireUser(context);
     const { revision } = await core.propose<Applied<undefined>>(raftRequest("lease-revoke", request), context);
     return api.LeaseRevokeResponse.create({ header: core.header(revision) });
   }
 
   async function leaseKeepAlive(request: api.LeaseKeepAliveRequest, context: CallContext): Promise<api.LeaseKeepAliveResponse> {
-    core.admit(context);
+    core.requireServing(context);
     if (core.access.enabled) {
       const caller = await core.access.requireUser(context);
       // The lease's keys can be checked only after its grant has been applied here.
@@ -107,7 +107,7 @@ export function createLeaseService(core: LeaseCore, random: Random): LeaseServic
   }
 
   async function leaseTimeToLive(request: api.LeaseTimeToLiveRequest, context: CallContext): Promise<api.LeaseTimeToLiveResponse> {
-    core.admit(context);
+    core.requireServing(context);
     const id = request.id as LeaseId;
     // First, because it may wait for a newer auth revision.
     if (!request.keys && core.access.enabled) await requireTimeToLive(core, id, context);
@@ -125,7 +125,7 @@ export function createLeaseService(core: LeaseCore, random: Random): LeaseServic
   }
 
   async function leaseLeases(_request: api.LeaseLeasesRequest, context: CallContext): Promise<api.LeaseLeasesResponse> {
-    core.admit(context);
+    core.requireServing(context);
     const caller = await core.access.requireUser(context);
     const leases = await core.scheduler.scan(context, core.state.lessor.size, async () => {
       const slicer = core.scheduler.slicer(context);

@@ -30,7 +30,7 @@ export type MaintenanceCore = Pick<
   | "isLearner"
   | "commitIndex"
   | "raftStatus"
-  | "admit"
+  | "requireServing"
   | "outage"
   | "diskProblem"
   | "clusterProblem"
@@ -61,7 +61,7 @@ export function createMaintenanceService(core: MaintenanceCore, deps: Maintenanc
   }
 
   async function alarm(request: api.AlarmRequest, context: CallContext): Promise<api.AlarmResponse> {
-    core.admit(context);
+    core.requireServing(context);
     if (request.action === api.AlarmAction.GET) await core.access.requireUser(context);
     else await requireCurrentRoot(core, context);
     // The reference crashes on an unknown action.
@@ -71,13 +71,13 @@ export function createMaintenanceService(core: MaintenanceCore, deps: Maintenanc
   }
 
   async function status(_request: api.StatusRequest, context: CallContext): Promise<api.StatusResponse> {
-    core.admit(context, { learnerMay: true, healingMay: true });
+    core.requireServing(context, { learnerMay: true, healingMay: true });
     await core.access.requireUser(context);
     return statusHere(core);
   }
 
   async function hash(_request: api.HashRequest, context: CallContext): Promise<api.HashResponse> {
-    core.admit(context);
+    core.requireServing(context);
     await core.access.requireRoot(context);
     const startMs = core.clock.monotonicMs();
     const sum = await deps.hashBackend();
@@ -86,7 +86,7 @@ export function createMaintenanceService(core: MaintenanceCore, deps: Maintenanc
   }
 
   async function hashKv(request: api.HashKVRequest, context: CallContext): Promise<api.HashKVResponse> {
-    core.admit(context);
+    core.requireServing(context);
     await core.access.requireRoot(context);
     const { result, revision } = await core.scheduler.scan(context, Number.POSITIVE_INFINITY, () =>
       hashKvHere(core, request, context.signal, () => core.scheduler.nextSlice(context)),
@@ -100,7 +100,7 @@ export function createMaintenanceService(core: MaintenanceCore, deps: Maintenanc
   }
 
   async function* snapshot(_request: api.SnapshotRequest, context: CallContext): AsyncGenerator<api.SnapshotResponse> {
-    core.admit(context, { learnerMay: true, fencedMay: true });
+    core.requireServing(context, { learnerMay: true, fencedMay: true });
     await core.access.requireRoot(context);
     // A backup should have every acknowledged write, but it must be possible without a quorum too.
     if (core.leader !== NO_MEMBER) await core.linearizable(signalOf(context))?.catch(() => undefined);
@@ -127,7 +127,7 @@ export function createMaintenanceService(core: MaintenanceCore, deps: Maintenanc
   }
 
   async function moveLeader(request: api.MoveLeaderRequest, context: CallContext): Promise<api.MoveLeaderResponse> {
-    core.admit(context);
+    core.requireServing(context);
     await core.access.requireRoot(context);
     if (core.isLeader) await requireCurrentRoot(core, context);
     if (!core.isLeader) throw rpcError("not-leader");
@@ -138,7 +138,7 @@ export function createMaintenanceService(core: MaintenanceCore, deps: Maintenanc
   }
 
   async function downgrade(request: api.DowngradeRequest, context: CallContext): Promise<api.DowngradeResponse> {
-    core.admit(context);
+    core.requireServing(context);
     await core.access.requireRoot(context);
     return changeVersion(core, deps, request, context);
   }

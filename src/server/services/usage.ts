@@ -10,7 +10,10 @@ import type { CallContext } from "../calls/services.contract.ts";
 import type { Limit } from "../space/limit.ts";
 import type { ServiceCore } from "./core.ts";
 
-type UsageCore = Pick<ServiceCore, "access" | "admit" | "clock" | "linearizable" | "reading" | "scheduler" | "serializable" | "space">;
+type UsageCore = Pick<
+  ServiceCore,
+  "access" | "requireServing" | "clock" | "linearizable" | "reading" | "scheduler" | "serializable" | "space"
+>;
 
 const LIMIT = { usual: 20, most: 1000 } as const;
 const SETTLING = { pollMs: 10, mostMs: 3000 } as const;
@@ -18,7 +21,7 @@ const SETTLING = { pollMs: 10, mostMs: 3000 } as const;
 /** @throws permission-denied if the caller may read no key with the prefix */
 export async function measureUsage(core: UsageCore, request: api.UsageRequest, context: CallContext): Promise<api.UsageResponse> {
   const { access } = core;
-  core.admit(context, { learnerMay: request.serializable });
+  core.requireServing(context, { learnerMay: request.serializable });
   await (request.serializable ? core.serializable() : core.linearizable(signalOf(context)));
   const caller = await access.identify(context);
   const permissions = access.userPermissions(caller);

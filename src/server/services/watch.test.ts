@@ -21,7 +21,7 @@ function member() {
     leader: 7n,
     hub: harness.hub,
     access: { enabled: false, subscriptions: new Set() },
-    admit: () => undefined,
+    requireServing: () => undefined,
     serializable: () => undefined,
     header: (revision: number) => ResponseHeader.create({ memberId: 7n, revision }),
   };

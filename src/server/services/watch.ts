@@ -15,7 +15,7 @@ import type { Subscriber } from "./subscriptions.ts";
 /** The parts of the member that this service uses. */
 export type WatchCore = Pick<
   ServiceCore,
-  "config" | "clock" | "hub" | "pool" | "scheduler" | "access" | "leader" | "admit" | "serializable" | "header" | "byEtcdRules"
+  "config" | "clock" | "hub" | "pool" | "scheduler" | "access" | "leader" | "requireServing" | "serializable" | "header" | "byEtcdRules"
 >;
 
 /**
@@ -41,7 +41,7 @@ export function createWatchService(
   const timers = new StreamTimers(core, progressJitter);
   return {
     watch(context: CallContext): WatchSession {
-      core.admit(context);
+      core.requireServing(context);
       const session = new Session(core, context, timers, (ended) => sessions.delete(ended));
       sessions.add(session);
       return session;

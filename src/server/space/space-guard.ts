@@ -114,7 +114,7 @@ export class SpaceGuard {
    * Admits a write that adds about `costBytes`. Returns undefined if it may be proposed now, or a
    * promise for when it may. @throws no-space, too-many-requests; the promise also times out
    */
-  admit(costBytes: number, context: CallContext): Promise<void> | undefined {
+  checkWrite(costBytes: number, context: CallContext): Promise<void> | undefined {
     const verdict = this.#judge(costBytes);
     if (verdict === "fits") return undefined;
     if (verdict === "rejected") throw rpcError("no-space");
@@ -123,7 +123,7 @@ export class SpaceGuard {
   }
 
   /** Admits a new user, role or permission, which the quota does not limit. @throws no-space */
-  admitRecord(): void {
+  checkRecord(): void {
     const { usedBytes = 0, limitBytes = Number.POSITIVE_INFINITY } = this.#memory?.reading ?? {};
     if (this.#plan.writes === "reject" || usedBytes + authCopyBytes(this.#member) >= limitBytes) throw rpcError("no-space");
   }

@@ -84,7 +84,7 @@ export function assemble(
   add(member, { quarantine: new Quarantine(member), clusterVersion: new ClusterVersionDecider(member) });
   add(member, { background: createBackground(member, assembled) });
   const endStreams = (): void => whole.requests.services.stop(rpcError("no-leader"));
-  add(member, { backup: addOns.createBackup?.(member, endStreams), admission: addOns.createAdmission?.(member.background.space.view) });
+  add(member, { backup: addOns.createBackup?.(member, endStreams), jobAdmission: addOns.createAdmission?.(member.background.space.view) });
   add(member, { applyLoop: createApplyLoop(member, assembled) });
   add(member, { requests: createRequests(member, assembled) });
   add(member, { diagnostics: addOns.createDiagnostics?.(member), manager: joining?.manage(member) });

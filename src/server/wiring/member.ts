@@ -57,7 +57,7 @@ export interface Member extends Parts<keyof CoreParts> {
   readonly background: Background;
   readonly requests: Requests;
   // Add-ons, like `backup`.
-  readonly admission: TxnAdmission | undefined;
+  readonly jobAdmission: TxnAdmission | undefined;
   readonly diagnostics: Diagnostics | undefined;
   readonly manager: ClusterManager | undefined;
 }

@@ -63,7 +63,7 @@ export function createPeerHandlers(options: PeerHandlerOptions): PeerHandlers {
   ): Uint8Array | Promise<Uint8Array> {
     if (!guard.admitsPeer(from, stamp)) throw new OtherHistoryError();
     const core = options.core();
-    core.admit({}, { learnerMay: true, fencedMay: true });
+    core.requireServing({}, { learnerMay: true, fencedMay: true });
     return kind === "lease-renew" ? keepAliveForPeer(core, body, signalOf(request)) : handle(core, from, kind, body, request);
   }
 

@@ -10,7 +10,7 @@ import type { Assembled, Built, Requests } from "./member.ts";
 import { createCore, probeRead } from "./service-core.ts";
 
 type Earlier = Built<
-  "shutdown" | "snapshots" | "consensus" | "watches" | "peers" | "quarantine" | "background" | "backup" | "admission" | "applyLoop"
+  "shutdown" | "snapshots" | "consensus" | "watches" | "peers" | "quarantine" | "background" | "backup" | "jobAdmission" | "applyLoop"
 >;
 
 export function createRequests(member: Earlier, assembled: Assembled): Requests {

@@ -10,7 +10,7 @@ import type { CallContext } from "../calls/services.contract.ts";
 import { damageIn } from "../failures/damage.ts";
 import { isLearner, realWallMs } from "../member/parts.ts";
 import type { Access } from "../services/access.ts";
-import type { AdmitOptions, ServiceCore } from "../services/core.ts";
+import type { ServiceCore, ServingOptions } from "../services/core.ts";
 import { OversizedResponses } from "../services/oversized-responses.ts";
 import type { Reads } from "../services/reads.ts";
 import type { Writes } from "../services/writes.ts";
@@ -21,7 +21,7 @@ import { type Member, rejectsAsLearner } from "./member.ts";
 import { peerRequests } from "./peer-requests.ts";
 import { replicaWrites, untilOwnerChecked } from "./replica-writes.ts";
 
-type Earlier = Built<"consensus" | "watches" | "peers" | "quarantine" | "background" | "backup" | "admission">;
+type Earlier = Built<"consensus" | "watches" | "peers" | "quarantine" | "background" | "backup" | "jobAdmission">;
 
 export function createCore(
   member: Earlier,
@@ -93,12 +93,12 @@ export function createCore(
     pool: member.pool,
     scheduler: member.scheduler,
     oversized,
-    admission: member.admission,
+    jobAdmission: member.jobAdmission,
     backup: member.backup,
     access,
     requestTimeoutMs: member.requestTimeoutMs,
     raftStatus: () => driver.status(),
-    admit: (context, options) => admit(assembled(), context, options),
+    requireServing: (context, options) => requireServing(assembled(), context, options),
     linearizable: (signal) => untilOwnerChecked(member)?.then(() => reads.linearizable(signal)) ?? reads.linearizable(signal),
     serializable: () => untilOwnerChecked(member, "pendingForReads"),
     propose:
@@ -145,7 +145,7 @@ export function readState<Result>(member: Member, signal: AnySignal | undefined,
 /** The read behind the health endpoints. */
 export async function probeRead(member: Member, options: { serializable: boolean; signal?: AbortSignal }): Promise<void> {
   // A fenced member is alive, and a restart would not help it.
-  admit(member, {}, { learnerMay: true, fencedMay: options.serializable });
+  requireServing(member, {}, { learnerMay: true, fencedMay: options.serializable });
   if (!options.serializable) {
     const problem = member.requests.core.diskProblem;
     if (problem !== undefined) throw new EtcdError("slow-disk", GrpcCode.Unavailable, problem);
@@ -159,7 +159,7 @@ export async function probeRead(member: Member, options: { serializable: boolean
   member.observer.onRead?.("Range", true, member.deps.clock.monotonicMs() - started);
 }
 
-function admit(member: Member, context: CallContext, options: AdmitOptions | undefined): void {
+function requireServing(member: Member, context: CallContext, options: ServingOptions | undefined): void {
   if (member.shutdown.stopped !== undefined) throw member.shutdown.stopped;
   if (options?.healingMay !== true) {
     if (member.quarantine.healer !== undefined) throw member.quarantine.healer.error;

@@ -26,7 +26,7 @@ export const access: ConsoleHandler = async (core, request, context): Promise<Ac
   const rangeEnd = fields.bytes("rangeEnd");
   fields.end();
   const { member } = core;
-  member.admit(context, { learnerMay: true });
+  member.requireServing(context, { learnerMay: true });
   const caller = await member.access.requireUser(context);
   const { auth, store } = member.state;
   const user = named ?? caller?.username;

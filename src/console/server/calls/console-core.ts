@@ -42,7 +42,7 @@ export class Reader {
 
   /** @throws invalid-auth-token, or the reason why this member is not serving */
   static async of(core: ConsoleCore, context: CallContext): Promise<Reader> {
-    core.member.admit(context, { learnerMay: true });
+    core.member.requireServing(context, { learnerMay: true });
     return new Reader(core, await core.member.access.identify(context));
   }
 

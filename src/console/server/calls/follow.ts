@@ -40,7 +40,7 @@ export async function follow(
   const denial = denialBy(access.userPermissions(caller));
   if (denial !== undefined) throw denial;
   // The member may have stopped during the token lookup.
-  core.member.admit(context, { learnerMay: true });
+  core.member.requireServing(context, { learnerMay: true });
   if (signal?.aborted === true) throw abortError(signal);
   if (taps.size >= FOLLOWERS_MAX) throw new EtcdError("console-busy", GrpcCode.ResourceExhausted, "too many live views; try again");
 

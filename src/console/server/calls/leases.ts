@@ -20,7 +20,7 @@ export const leases: ConsoleHandler = async (core, request, context): Promise<Le
   const from = firstIdOf(fields.next()?.key);
   fields.end();
   const { member } = core;
-  member.admit(context, { learnerMay: true });
+  member.requireServing(context, { learnerMay: true });
   const caller = await member.access.requireUser(context);
   const { lessor, store } = member.state;
   const all = lessor.unorderedIds();

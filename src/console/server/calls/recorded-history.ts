@@ -17,7 +17,7 @@ export const times: ConsoleHandler = async (core, request, context): Promise<Tim
   });
   fields.end();
   const { member, memory } = core;
-  member.admit(context, { learnerMay: true });
+  member.requireServing(context, { learnerMay: true });
   await member.access.requireUser(context);
   const { oldest, newest } = memory?.() ?? {};
   const toWire = ({ revision, time }: { revision: number; time: number }) => ({ revision: String(revision), time });
@@ -39,7 +39,7 @@ export const series: ConsoleHandler = async (core, request, context): Promise<Se
   const names = fields.has("names") ? fields.list("names", REQUESTED_MAX) : undefined;
   fields.end();
   const { member, memory } = core;
-  member.admit(context, { learnerMay: true, healingMay: true });
+  member.requireServing(context, { learnerMay: true, healingMay: true });
   await member.access.requireUser(context);
   return { revision: String(member.state.store.revision), ...(memory?.()?.series(after, names) ?? { everyMs: 0, times: [], series: {} }) };
 };
