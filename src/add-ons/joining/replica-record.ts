@@ -31,6 +31,8 @@ export const SOME_CLUSTER = "unknown";
 const FILE = "replica";
 /** From `holdfastutl init`. It ends when the replica has a cluster. */
 const WORD_FILE = "init";
+/** A replica with peers has waited here for a cluster. It ends at the same time. */
+const PEERS_FILE = "has-peers";
 /** An older form of the record, which is still read. */
 const FOUNDING_FILE = "founding";
 const REMOVED_DIRECTORY = "removed";
@@ -78,6 +80,16 @@ export class ReplicaFile {
     return writeSnapshotFile(this.#place.deps.disk, this.#place.config.dataDirectory, WORD_FILE, EMPTY_BYTES);
   }
 
+  awaitsPeers(): Promise<boolean> {
+    return this.#place.deps.disk.exists(`${this.#place.config.dataDirectory}/${PEERS_FILE}`);
+  }
+
+  /** Keeps a process without peers from creating a store here. A known cluster does that too. */
+  async notePeers(): Promise<void> {
+    if (this.record.clusters.length > 0 || (await this.awaitsPeers())) return;
+    await writeSnapshotFile(this.#place.deps.disk, this.#place.config.dataDirectory, PEERS_FILE, EMPTY_BYTES);
+  }
+
   /** Resolves when nothing is being written. */
   async settled(): Promise<void> {
     await this.#writing;
@@ -100,7 +112,8 @@ async function readRecord(place: Place): Promise<ReplicaRecord> {
 async function writeRecord({ config, deps }: Place, record: ReplicaRecord): Promise<void> {
   await writeSnapshotFile(deps.disk, config.dataDirectory, FILE, utf8Bytes(JSON.stringify(record)));
   await deps.disk.remove(`${config.dataDirectory}/${FOUNDING_FILE}`);
-  if (record.clusters.length > 0 || record.founding !== undefined) await deps.disk.remove(`${config.dataDirectory}/${WORD_FILE}`);
+  if (record.clusters.length === 0 && record.founding === undefined) return;
+  for (const name of [WORD_FILE, PEERS_FILE]) await deps.disk.remove(`${config.dataDirectory}/${name}`);
 }
 
 async function fromOlderForm({ config, deps: { disk, logger } }: Place, id: string): Promise<ReplicaRecord> {

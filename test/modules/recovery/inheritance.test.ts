@@ -255,6 +255,14 @@ it("two replicas with lasting disks keep their votes, so the one that stays writ
   expect(second.server.state.confState.voters).toHaveLength(2);
 });
 
+it("a script creates no store in the directory of a replica that has waited for its peers", LONG, async () => {
+  const deployment = await Deployment.create();
+  await deployment.reasonToWait(0, ALL, "have not confirmed", BY_DEFAULT);
+  await expect(deployment.join(BY_DEFAULT)).rejects.toThrow("a replica with peers or dns has waited there");
+  await (await deployment.start(0, [0])).close();
+  expect(existsSync(`${deployment.dataDir(0)}/has-peers`)).toBe(false);
+});
+
 it("a script does not host a store without its backup", LONG, async () => {
   const deployment = await Deployment.create();
   const application = await deployment.join(backupIn(deployment));

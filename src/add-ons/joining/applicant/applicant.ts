@@ -113,6 +113,7 @@ class Application {
     if (this.#record.founding !== undefined) return { outcome: "found", token: this.#record.founding };
     if (replica !== undefined && !hasPeers(replica)) return this.#foundAlone();
     if (!joinClient.hasNetwork) throw new BootstrapError("a standby joins over the peer URLs, so it cannot use a custom transport");
+    await this.#options.file?.notePeers();
     transport.serveApplicant?.({
       onJoinRequest: (json) => serveJoin(json, joinClient.instance, (request) => this.#respond(request), recovery),
       onContact: (sender) => this.#onContact(sender),
@@ -283,15 +284,9 @@ class Application {
   }
 
   async #foundAlone(): Promise<Outcome> {
-    const [{ dataDirectory }, replica] = [this.#options.config, this.#replica];
-    const because =
-      replica?.knownCluster !== undefined
-        ? `this process has used cluster ${replica.knownCluster}`
-        : this.#record.clusters.length > 0
-          ? `it belonged to cluster ${this.#record.clusters}; if that is gone for good, empty the directory`
-          : replica?.bootstrap === false && "bootstrap is disabled";
-    if (because !== false && this.#restored === undefined)
-      throw new BootstrapError(`${dataDirectory} has no data, and no new cluster is created because ${because}`);
+    const because = this.#restored === undefined ? await this.#whyNotAlone() : undefined;
+    if (because !== undefined)
+      throw new BootstrapError(`${this.#options.config.dataDirectory} has no data, and no new cluster is created because ${because}`);
     for (;;) {
       const verdict = await this.#verdict();
       if (verdict.outcome === "recover") return verdict;
@@ -303,6 +298,16 @@ class Application {
     }
     this.#rejectOpenFounder();
     return this.#found();
+  }
+
+  async #whyNotAlone(): Promise<string | undefined> {
+    const [{ clusters }, replica] = [this.#record, this.#replica];
+    if (replica?.knownCluster !== undefined) return `this process has used cluster ${replica.knownCluster}`;
+    if (clusters.length > 0) return `it belonged to cluster ${clusters}; if that is gone for good, empty the directory`;
+    // That replica would take a store of one machine for one that grows, and serve it.
+    if (await this.#options.file?.awaitsPeers())
+      return "a replica with peers or dns has waited there; let a script call attach, or empty the directory for a store on one machine";
+    return replica?.bootstrap === false ? "bootstrap is disabled" : undefined;
   }
 
   async #found(): Promise<Outcome> {
