@@ -74,7 +74,8 @@ export async function requireRememberedBackup(site: Site): Promise<void> {
   if (url === undefined) return;
   throw new BootstrapError(
     `the store in ${site.config.dataDirectory} has a backup at ${url}, which would lack the writes of this process. ` +
-      `Set --backup-url to that URL, or to "${NO_BACKUP}" to remove the backup. A script can call attach instead`,
+      `Set --backup-url to that URL, or to "${NO_BACKUP}" to remove the backup. ` +
+      "A script should call attach, or pass all of the application's options",
   );
 }
 
