@@ -33,6 +33,7 @@ export function autopilotAndJoining(options: JoiningOptions): Pick<AddOns, "crea
           if (replica !== undefined && locked?.deps !== deps) {
             locked = { config, deps, replica, client, file: await ReplicaFile.open({ config, deps }) };
             recovery = options.createRecovery?.(locked);
+            await recovery?.prepare();
           }
           return applicantAt({ ...site, deps, joinClient: client, file: locked?.file, recovery });
         },

@@ -19,6 +19,8 @@ export interface ReplicaSite {
 
 /** One for each server instance. */
 export interface Recovery {
+  /** Called first, before the member's files change. */
+  prepare(): Promise<void>;
   /** The field `recovery` of this replica's requests and responses. */
   status(): unknown;
   /** Receives that field of a request. */

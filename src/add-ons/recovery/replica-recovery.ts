@@ -2,6 +2,7 @@
  * Connects recovery to one server instance, from the locking of its data directory until it stops.
  */
 
+import { readBackupFile } from "../../server/directory/backup-file.ts";
 import type { PendingRecovery } from "../../server/member/add-ons.contract.ts";
 import type { ServingMember } from "../../server/wiring/add-ons.ts";
 import { fromMembers, type Responses } from "../joining/protocol.ts";
@@ -23,6 +24,8 @@ export class ReplicaRecovery implements Recovery {
   readonly #release: () => void;
   #renewal: ClaimRenewal | undefined;
   #running: RecoveringMember | undefined;
+  /** From `prepare`, which has no member to report it yet. */
+  #warning: string | undefined;
 
   /** `release` aborts the context's signal and closes its bucket. */
   constructor(context: RecoveryContext, release: () => void) {
@@ -33,6 +36,14 @@ export class ReplicaRecovery implements Recovery {
       if (this.#running === undefined) context.client.report(reason);
       else this.#running.progress = reason;
     });
+  }
+
+  async prepare(): Promise<void> {
+    const context = this.#context;
+    const { standing, recordUrl, store } = (await readBackupFile(context))?.verdict ?? {};
+    if (standing !== "released" || recordUrl === undefined || store === undefined || recordUrl === context.record?.address.url) return;
+    this.#warning = await (await import("./owner/former-backup.ts")).withdrawStop(context, recordUrl, store);
+    if (this.#warning !== undefined) context.deps.logger.warn({ reason: this.#warning }, "failed to close the former backup");
   }
 
   status(): ReplicaStatus {
@@ -80,6 +91,7 @@ export class ReplicaRecovery implements Recovery {
   }
 
   attach(member: ServingMember, view: MemberView): MemberRecovery {
+    if (this.#warning !== undefined) member.observer.onWarning?.("HOLDFAST_CLUSTER_RECORD", this.#warning);
     this.#context.local.attach(member, view);
     this.#running = new RecoveringMember(this.#context, member, view, this.#recoverer);
     return this.#running;

@@ -11,6 +11,7 @@ import { Deployment, LONG, read } from "../embed/deployment.ts";
 import { backupIn, crash, ephemeralIn, FAILOVER, recordIn, SECRET, setBucket, untilFailoverIs, wipe } from "./support.ts";
 
 const BY_DEFAULT = { bootstrap: undefined } as const;
+const REMOVED = { backupUrl: "none", failover: false, secret: undefined } as const;
 const ALL = [0, 1, 2];
 const OTHER_SECRET = "fedcba9876543210".repeat(4);
 
@@ -96,6 +97,15 @@ describe("a replica without data", LONG, () => {
       await expect(deployment.reasonToWait(1, [1], "another service", { ...config, ...other })).resolves.toContain("--take-over");
     const heir = await deployment.start(1, [1], { ...config, secret: [OTHER_SECRET, SECRET] });
     expect([await read(heir, "seat"), heir.server.state.lastRecovery?.loss]).toEqual(["ada", "none"]);
+  });
+
+  it.for(["another URL", "none"])("does not inherit a clean stop after which the store has served with %s", async (kind) => {
+    const deployment = await Deployment.create();
+    const config = { ...ephemeralIn(deployment), ...FAILOVER };
+    await (await withSeat(deployment.join(config))).close();
+    await deployment.join({ ...config, ...(kind === "none" ? REMOVED : { backupUrl: `${config.backupUrl}-2` }) });
+    expect((await recordIn(`${deployment.root}/bucket`)).stop).toBeUndefined();
+    await machineWaiting(deployment, 1, "has not given its backup up", config);
   });
 
   it("inherits although the first writes of the clean stop have failed", async () => {
@@ -202,6 +212,16 @@ describe("while the bucket is down", LONG, () => {
     await replica.client.put("seat", "bob");
     await replica.close();
     expect(await read(await deployment.join(config), "seat")).toBe("bob");
+  });
+
+  it("an ephemeral store that has stopped cleanly serves once its backup is removed, and warns of the old record", async () => {
+    const deployment = await Deployment.create();
+    setBucket(deployment, "up");
+    await (await deployment.join(ephemeralIn(deployment))).close();
+    setBucket(deployment, "down");
+    const warnings: string[] = [];
+    await deployment.join(REMOVED, { onWarning: (_, text) => warnings.push(text) });
+    expect(warnings.join()).toContain("may restore an outdated state");
   });
 
   it("ephemeral replicas restart and are replaced one by one", async () => {
