@@ -290,6 +290,16 @@ describe("a restore by hand", LONG, () => {
     await expectBlocked(site, "first", FOREIGN);
   });
 
+  it.for(["old", "empty"])("does not take it after the store %s has backed up later writes, until it is promoted", async (name) => {
+    await using site = new Site();
+    await run(site, "old");
+    await backup("restore", site.url, "--data-dir", site.path("unused"), "--replace");
+    await run(site, name);
+    const [member, reason] = await blocked(site, "unused", FOREIGN);
+    await runPrinted(reason);
+    await member.ready;
+  });
+
   it.for([false, true])("waits without it, and leaves the owner serving (forced: %s)", async (forceNewCluster) => {
     await using site = new Site();
     await run(site, "production");

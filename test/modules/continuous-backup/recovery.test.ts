@@ -68,7 +68,11 @@ it("keeps what the old store wrote after the restore of its replacement", async 
   await using site = new Site();
   await (await saved(site, "production")).close();
   await backup("restore", site.url, "--replace", "--data-dir", site.path("new"));
-  for (const name of ["production", "new"]) await (await saved(site, name)).close();
+  await (await saved(site, "production")).close();
+  const member = await site.launch("new");
+  await runPrinted(await site.reported("backup promote"));
+  await member.close();
+  await (await saved(site, "new")).close();
   expect((await timelinesOf(site.url)).map(({ state }) => state)).toEqual(["kept", "current"]);
 });
 

@@ -9,6 +9,7 @@
  * An idle cluster that finds itself replaced adds an empty object, so that its timeline no longer
  * ends where the successor found it.
  */
+import { createHash } from "node:crypto";
 import type { Revision, Term } from "../../../base/ids.ts";
 import type { Bucket } from "../bucket/bucket.ts";
 import { listLastObjects, listSnapshots, listTimelines, type Snapshots } from "./listing.ts";
@@ -107,6 +108,12 @@ export function defaultTimelines(all: readonly Summary[]): readonly Summary[] {
   const precedes = ({ name, newest }: Summary): boolean =>
     historyIdentityOfTimeline(name) !== historyIdentityOfTimeline(last.name) && newest.timeMs <= creationTimeOf(last.name);
   return current.every((one) => one === last || precedes(one)) ? [last] : current;
+}
+
+/** Changes when any store backs up a write. */
+export function endsDigest(timelines: readonly Summary[]): string {
+  const ends = timelines.map(({ name, newest }) => `${name} ${newest.revision}`);
+  return createHash("sha256").update(ends.join()).digest("hex").slice(0, 16);
 }
 
 export function timelinesText(timelines: readonly Summary[]): string {

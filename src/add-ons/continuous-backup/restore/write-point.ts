@@ -2,7 +2,7 @@
 import type { DiskFile } from "../../../base/disk.ts";
 import type { Revision, Term } from "../../../base/ids.ts";
 import { ArchiveError } from "../errors.ts";
-import { BUMP_MARGIN, type Summary, termAfter } from "../format/lineage.ts";
+import { BUMP_MARGIN, endsDigest, type Summary, termAfter } from "../format/lineage.ts";
 import { reservationPath, reservedRevisionOf } from "../format/names.ts";
 import { encodeObject } from "../format/object.ts";
 import type { RestoredFrom } from "../format/restored-from.ts";
@@ -62,6 +62,7 @@ export async function writePoint(archive: Archive, choice: Choice, file: DiskFil
       timeline: timeline.name,
       endedAt: newest.revision,
       wholeUpTo: isWhole ? newest.index : undefined,
+      ends: endsDigest(timelines),
       revision,
       timeMs,
       bump,

@@ -10,7 +10,7 @@
  * Without a record, the URL belongs to the store with the current timeline. A URL without timelines
  * is free, because a running store must be able to add or change its backup.
  */
-import { currentTimelines, hasData, type Summary } from "../../continuous-backup/format/lineage.ts";
+import { currentTimelines, endsDigest, hasData, type Summary } from "../../continuous-backup/format/lineage.ts";
 import { historyIdentityOfTimeline } from "../../continuous-backup/format/names.ts";
 import { historyIn, isSameCluster } from "../protocol/generation.ts";
 import { formerIn, hasFailover, isOnOffer, leaseLeftMs, type RecordContent } from "../protocol/record.ts";
@@ -86,9 +86,11 @@ function continues({ replaces, formerName }: Provenance, cluster: string): boole
   return cluster === formerName || replaces.some((one) => isSameCluster(one, cluster));
 }
 
-/** `--replace` holds only at the URL from which the store was restored. */
-function isReplacement({ replacedTimeline }: Provenance, { timelines }: Surroundings): boolean {
-  return timelines.some(({ name }) => name === replacedTimeline);
+/** `--replace` holds only at the URL of the restore, and until another store backs up a write there. */
+function isReplacement({ replacement, history }: Provenance, { timelines }: Surroundings): boolean {
+  if (!timelines.some(({ name }) => name === replacement?.timeline)) return false;
+  const others = timelines.filter(({ name }) => historyIdentityOfTimeline(name) !== history);
+  return replacement?.ends === undefined || replacement.ends === endsDigest(others);
 }
 
 /** As the record names stores. The oldest timelines do not state their cluster. */

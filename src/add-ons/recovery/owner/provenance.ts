@@ -3,6 +3,7 @@ import { utf8Text } from "../../../base/bytes/bytes.ts";
 import { openRow } from "../../../server/state/checked-row.ts";
 import { GENERATION_KEY } from "../../../server/state/meta-rows.ts";
 import { clusterDigest } from "../../continuous-backup/format/names.ts";
+import type { RestoredFrom } from "../../continuous-backup/format/restored-from.ts";
 import type { UploaderParts } from "../../continuous-backup/upload/context.ts";
 import { digestBeforeIdentity, historyIdentityDigest } from "../../continuous-backup/upload/evidence.ts";
 import { restoredFromOf } from "../../continuous-backup/upload/origin.ts";
@@ -17,8 +18,8 @@ export interface Provenance {
   readonly formerName: string | undefined;
   /** The clusters that recoveries have replaced with it. */
   readonly replaces: readonly string[];
-  /** The timeline from which `backup restore --replace` has made it. */
-  readonly replacedTimeline: string | undefined;
+  /** Defined if `backup restore --replace` has made it. */
+  readonly replacement: RestoredFrom | undefined;
 }
 
 export function storeNameOf(member: UploaderParts): string {
@@ -40,6 +41,6 @@ export async function provenanceOf(member: UploaderParts, acceptedAs: string | u
     history: historyIdentityDigest(member),
     formerName: acceptedAs === nameBeforeIdentity(member) ? acceptedAs : undefined,
     replaces: isForced ? [] : (generation?.replaces ?? []),
-    replacedTimeline: !isForced && restored?.mustReplace === true ? restored.timeline : undefined,
+    replacement: !isForced && restored?.mustReplace === true ? restored : undefined,
   };
 }

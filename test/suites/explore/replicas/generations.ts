@@ -252,7 +252,7 @@ export class Generations implements Model<State> {
 
 /** The model has no timelines, so only the record and the store can prove anything. */
 function takesRecord({ cluster, replaces }: Generation, record: ClusterRecord | undefined, staleMs: number): boolean {
-  const store = { name: cluster, history: cluster, formerName: undefined, replaces, replacedTimeline: undefined };
+  const store = { name: cluster, history: cluster, formerName: undefined, replaces, replacement: undefined };
   const surroundings = { timelines: [], earlier: undefined, wasAccepted: true, mayBeUnmounted: false };
   return ownerStep({ store, record, staleMs, ephemeral: false, isStarting: false, surroundings }) === "take";
 }
