@@ -5,6 +5,7 @@ import { pause, unlessAborted } from "../../base/async/waiting.ts";
 import type { Clock } from "../../base/clock.ts";
 import type { Logger } from "../../base/logger.ts";
 import type { EtcdConfig } from "../../config/config.ts";
+import { withOptionNames } from "../../config/option-names.ts";
 import { systemMachine } from "../discovery/machine.ts";
 import type { EtcdServer } from "../handle/etcd-server.ts";
 import type { InternalStartOptions } from "../instance/start-options.ts";
@@ -34,7 +35,9 @@ export class ReplicaHosting implements Hosting {
 
   async start(start: HostingStart): Promise<EtcdServer> {
     const { settings, lockTimeoutMs, startInCluster } = this.#options;
-    const { signal, knownCluster, onWarning, onWaiting } = start;
+    const { signal, knownCluster } = start;
+    const onWarning: HostingStart["onWarning"] = (code, text) => start.onWarning(code, withOptionNames(text));
+    const onWaiting: HostingStart["onWaiting"] = (reason) => start.onWaiting(reason && withOptionNames(reason));
     const own = settings.peers && (await this.#ownAddress(settings.peers, start));
     return startInCluster(
       memberConfig(settings.config, own),

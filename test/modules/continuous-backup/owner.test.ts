@@ -99,6 +99,7 @@ describe("an empty member with a backup", LONG, () => {
   it("restores with the printed command, after which the old store does not serve", async () => {
     await using site = new Site();
     await run(site, "old");
+    expect(await utl("recover", site.url, "--yes")).toMatchObject({ status: 1, stderr: expect.stringContaining("do not restore by") });
     expect(await runPrinted(await site.reasonToWait("new", "backup restore"))).toMatchObject({ status: 0 });
     const member = await site.start("new");
     expect(await get(member, "old")).toBe("saved");

@@ -1,5 +1,6 @@
 /** When replicas without data start empty, restore a backup, or wait for a command. */
 import { existsSync, readdirSync, renameSync, rmSync } from "node:fs";
+import { setTimeout } from "node:timers/promises";
 import { describe, expect, it, onTestFinished, vi } from "vitest";
 import { FileBucket } from "../../../src/add-ons/continuous-backup/bucket/file-bucket.ts";
 import type { JoinConfig, Replica } from "../../../src/index.ts";
@@ -65,12 +66,30 @@ describe("a first deployment", LONG, () => {
     expect((await deployment.start(0, [0], BY_DEFAULT)).status).toBe("ready");
   });
 
+  it("prints the command before its peers respond", async () => {
+    const deployment = await Deployment.create();
+    await expect(deployment.reasonToWait(0, ALL, "have not confirmed", BY_DEFAULT)).resolves.toContain("holdfastutl init --data-dir");
+  });
+
   it("with a backup waits for init at its URL, also on one machine", async () => {
     const deployment = await Deployment.create();
     const warning = Promise.withResolvers<string>();
     const started = deployment.join({ ...backupIn(deployment), ...BY_DEFAULT }, { onWarning: (_, text) => warning.resolve(text) });
     await runPrinted(await warning.promise);
     expect((await started).server.store.revision).toBe(1);
+  });
+
+  it("does not take its own write of the record for another process's", async () => {
+    const deployment = await Deployment.create();
+    const statuses: string[] = [];
+    const { swap } = FileBucket.prototype;
+    // The member reports its status only once a second.
+    using _ = vi.spyOn(FileBucket.prototype, "swap").mockImplementation(async function (this: FileBucket, ...args) {
+      if (args[0] === "cluster-record") await setTimeout(1000);
+      return swap.apply(this, args);
+    });
+    await deployment.join(backupIn(deployment), { onStatus: (status) => statuses.push(status) });
+    expect(statuses.join()).not.toContain("another process");
   });
 
   it("does not start beside a backup, even with bootstrap: true and without its record", async () => {
@@ -204,7 +223,8 @@ describe("while the bucket is down", LONG, () => {
     setBucket(deployment, "up");
     await (await withSeat(deployment.join({ ...config, backupFlushTimeout: "1m" }))).close();
     setBucket(deployment, "down");
-    const { started } = await machineWaiting(deployment, 0, "waits to be accepted", config);
+    const { reason, started } = await machineWaiting(deployment, 0, "remove the backup", config);
+    expect(reason).toMatch(/waits to be accepted.* with backupUrl: "none"/);
     setBucket(deployment, "up");
     const replica = await started;
     expect((await recordIn(`${deployment.root}/bucket`)).stop).toBeUndefined();

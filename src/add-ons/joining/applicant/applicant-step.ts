@@ -104,7 +104,7 @@ function found(record: ReplicaRecord, round: Round): ApplicantStep {
     return wait(receiver.pledge?.attempt === pledge.attempt ? record : free);
   }
   const founders = foundersIn(record, round);
-  if (typeof founders === "string") return wait(free, founders);
+  if (typeof founders === "string") return wait(free, lacksWord(round) ? `${founders}; ${round.advice}` : founders);
   const first = founders.find(({ restored }) => restored !== undefined) ?? (founders[0] as Listed);
   if (!round.bootstrap && first.restored === undefined)
     return wait(free, round.advice ?? "no member of a cluster responds, and bootstrap is disabled");
@@ -117,6 +117,13 @@ function found(record: ReplicaRecord, round: Round): ApplicantStep {
   const missing = founders.filter((founder) => founder.pledge?.attempt !== pledge.attempt).map(({ url }) => url);
   if (missing.length === 0) return { record, action: { outcome: "found" } };
   return wait(record, `these members do not agree that the founders are ${round.founders}, in this order: ${missing.join(", ")}`);
+}
+
+/** Nothing speaks against a first deployment, so the operator need not wait for the other founders. */
+function lacksWord({ bootstrap, advice, restored, responses }: Round): boolean {
+  const mayBeEmpty = (one: JoinResponse): boolean =>
+    "founder" in one ? !one.founder.knowsCluster && one.founder.restored === undefined : ["self", "silent"].includes(one.outcome);
+  return !bootstrap && advice !== undefined && restored === undefined && responses.values().every(mayBeEmpty);
 }
 
 /** The founders in their order, or why no cluster can be founded now. */

@@ -54,6 +54,7 @@ const REMOVE_AFTER_MS = 2500;
 /** How long a heartbeat waits for the log to be applied. After that it leaves the list as it is. */
 const CATCH_UP_MS = 500;
 const UNSUPPORTED = "the bucket does not support conditional writes, or rejects overwrites; set --backup-record-url to one that does";
+const NOT_NAMED = "the cluster record names another store";
 export const CONFLICT = "another process has just written the cluster record";
 
 export class Heartbeat {
@@ -247,7 +248,10 @@ export class Heartbeat {
   async #write(signal: AbortSignal): Promise<string | undefined> {
     let written: RecordView | undefined;
     try {
-      const result = await this.#replace(await this.#read(), signal);
+      let result = await this.#replace(await this.#read(), signal);
+      // The store's own check may have written the record just now, as at its first start.
+      if (result === NOT_NAMED) result = (await this.#member.backup?.owner?.check()) ?? (await this.#replace(await this.#read(), signal));
+      if (result === NOT_NAMED) return CONFLICT;
       if (typeof result === "string") return result;
       written = result;
       return undefined;
@@ -261,8 +265,7 @@ export class Heartbeat {
     const { local, owner } = this.#context;
     const { store, leaseMs } = this.#access;
     const step = heartbeatStep({ ...view, own: this.#generation, leaseMs });
-    if (step.outcome !== "write")
-      return step.outcome === "superseded" ? undefined : ((await this.#member.backup?.owner?.check()) ?? CONFLICT);
+    if (step.outcome !== "write") return step.outcome === "superseded" ? undefined : NOT_NAMED;
     const previous = view.record as ClusterRecord;
     if (!(await store.isSupported())) {
       this.isUnsupported = !hasFailover(previous);
