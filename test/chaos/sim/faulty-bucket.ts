@@ -33,6 +33,8 @@ export class FaultyBucket {
   redirect: ((life: Process, path: string) => string) | undefined;
   /** Called when a compare-and-swap takes effect. True loses its response. */
   onSwap: ((path: string, text: string, previous: string | undefined) => boolean) | undefined;
+  /** Called when a process's compare-and-swap finds another version than `expected`. */
+  onConflict: ((life: Process, expected: string | undefined) => void) | undefined;
   readonly #world: World;
   readonly #dice: Dice;
   readonly #faultPercent: number;
@@ -85,6 +87,7 @@ export class FaultyBucket {
           objects.set(path, { bytes: utf8Bytes(text), byOutsider: false });
           return this.onSwap?.(path, text, expected) === true ? "lost" : { version: text };
         });
+        if (result === "conflict" && owner !== undefined) this.onConflict?.(owner.life, expected);
         if (result !== "lost") return result;
         this.#world.count("responses to a compare-and-swap lost");
         // The SDK's own retry turns a lost response into a conflict.

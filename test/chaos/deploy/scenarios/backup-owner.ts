@@ -6,7 +6,7 @@ import { restoredFromText } from "../../../../src/add-ons/continuous-backup/form
 import { openTemporaryFile, sourceOf } from "../../../../src/add-ons/continuous-backup/restore/spool.ts";
 import { writePoint } from "../../../../src/add-ons/continuous-backup/restore/write-point.ts";
 import { timelineFor, withArchive } from "../../../../src/add-ons/continuous-backup/tools/open-archive.ts";
-import { restoreBackup } from "../../../../src/add-ons/offline/index.ts";
+import { restoreFrom } from "../../../../src/add-ons/offline/restore.ts";
 import { DATA, LOG } from "../../sim/machine.ts";
 import { RECORD } from "../backed-service.ts";
 import { MachineSite, WATCH_MS } from "../machine-site.ts";
@@ -47,12 +47,18 @@ export async function backupOwner(main: Service): Promise<void> {
 }
 
 async function startTogether(site: MachineSite): Promise<Pod> {
-  const { world } = site;
+  const { world, bucket, revoked } = site;
   const skewMs = world.dice.pick([1, 50, 300]);
   const pods = await Promise.all([0, 1, 2].map(() => world.sleep(world.dice.below(skewMs)).then(() => site.start())));
   await Promise.all(pods.map((pod) => site.expectWait(pod, "D29", "an empty store before init", "init")));
   await runPrinted(world, pods, "init");
+  // On a slow bucket, several stores read the word of `init` before the first one replaces it.
+  bucket.latencyMs = world.dice.pick([0, 400, 400]);
+  // A loser that could read the record again would correct its own mistake.
+  bucket.onConflict = (life, expected) => void (expected?.includes("isOpen") && revoked.add((life as Container).host));
   await world.sleep(WATCH_MS);
+  Object.assign(bucket, { latencyMs: 0, onConflict: undefined });
+  if (revoked.size > 0) world.count("backup owner: races for the word of init");
   const serving = pods.filter(({ replica }) => replica !== undefined);
   if (serving.length !== 1) world.violate("D30", `${serving.length} stores have served after a simultaneous first start`);
   const owner = serving[0] as Pod;
@@ -144,15 +150,24 @@ async function runScript(site: MachineSite, owner: Pod): Promise<Pod> {
 
 /** A restore by hand runs with the service's settings, beside production or after its loss. */
 async function runDrill(site: MachineSite, owner: Pod): Promise<Pod> {
-  const { world } = site;
+  const { world, revoked } = site;
   const drill = site.create();
   await world.runTool(drill, (container) => restoreByHand(site.url, container));
   const isDisaster = world.dice.percent(50);
-  if (isDisaster) owner.delete(world.dice.pick(DEATHS));
+  if (isDisaster) owner.kill(world.dice.pick(DEATHS));
   await site.expectWait(site.start(drill), "D30", "a drill", "backup promote");
-  if (isDisaster) await runPrinted(world, [drill], "backup promote");
-  else drill.delete();
-  return site.expectData(isDisaster ? drill : owner);
+  if (!isDisaster) {
+    drill.delete();
+    return site.expectData(owner);
+  }
+  await runPrinted(world, [drill], "backup promote");
+  // Unlike after a recovery, the old store learns of no successor. Only its rejection stops it.
+  await site.expectWait(site.start(owner), "D30", "a store that returns after another one's promotion");
+  revoked.add(owner);
+  owner.kill(world.dice.pick(DEATHS));
+  await site.expectWait(site.start(owner), "D30", "a rejected store that restarts without the bucket");
+  owner.delete();
+  return site.expectData(drill);
 }
 
 /** A clone counts as the original. Both write, so a restore cannot choose. */
@@ -161,6 +176,8 @@ async function runClone(site: MachineSite, owner: Pod): Promise<void> {
   owner.kill("kill");
   const twins = [site.create({ volume: owner.volume.clone() }), owner].map((pod) => site.start(pod));
   await site.service.untilReady(twins);
+  // Each then continues the common timeline.
+  if (world.dice.percent(75)) await world.sleep(3000);
   const writes = twins.map(async (pod) => {
     await world.sleep(world.dice.pick([0, 0, 5000]));
     await site.call(pod, (client) => client.put(pod.name, ""));
@@ -184,11 +201,10 @@ function restoreByHand(url: string, container: Container): Promise<void> {
     const [file, scratch] = [await openTemporaryFile(deps.disk, "/snapshot"), await openTemporaryFile(deps.disk, "/revisions")];
     const timeline = timelineFor(timelines, { url, ...QUIET, target: {} });
     const point = await writePoint(archive, { timelines, timeline, target: {}, bump: "safe" }, file, scratch);
-    await restoreBackup({
+    await restoreFrom(async () => ({ source: await sourceOf(file), restoredFrom: restoredFromText(point), term: point.term }), {
       ...deps,
       ...{ name: "default", dataDirectory: DATA, walDirectory: LOG, skipHashCheck: false, bumpRevision: 0, markCompacted: false },
       ...{ initialCluster: [{ name: "default", urls }], initialAdvertisePeerUrls: urls, initialClusterToken: "etcd-cluster" },
-      ...{ source: await sourceOf(file), restoredFrom: restoredFromText(point), term: point.term },
     });
   });
 }
