@@ -99,6 +99,7 @@ describe("an empty member with a backup", LONG, () => {
   it("restores with the printed command, after which the old store does not serve", async () => {
     await using site = new Site();
     await run(site, "old");
+    expect(await utl("recover", site.url, "--yes")).toMatchObject({ status: 1, stderr: expect.stringContaining("do not restore by") });
     expect(await runPrinted(await site.reasonToWait("new", "backup restore"))).toMatchObject({ status: 0 });
     const member = await site.start("new");
     expect(await get(member, "old")).toBe("saved");
@@ -288,6 +289,16 @@ describe("a restore by hand", LONG, () => {
       await run(site, name);
     }
     await expectBlocked(site, "first", FOREIGN);
+  });
+
+  it.for(["old", "empty"])("does not take it after the store %s has backed up later writes, until it is promoted", async (name) => {
+    await using site = new Site();
+    await run(site, "old");
+    await backup("restore", site.url, "--data-dir", site.path("unused"), "--replace");
+    await run(site, name);
+    const [member, reason] = await blocked(site, "unused", FOREIGN);
+    await runPrinted(reason);
+    await member.ready;
   });
 
   it.for([false, true])("waits without it, and leaves the owner serving (forced: %s)", async (forceNewCluster) => {
