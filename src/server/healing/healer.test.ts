@@ -10,7 +10,7 @@ it("ignores a second admission that arrives after the first one has healed the m
   const requests: ((response: Uint8Array) => void)[] = [];
   const driver = {
     healed: false,
-    requireServing: () => calls.push("requireServing") > 0,
+    admit: () => calls.push("admit") > 0,
     endQuarantine: () => void calls.push("end"),
     // Without a known leader, the healer requests another admission.
     status: () => ({}) as ReturnType<HealerOptions["driver"]["status"]>,
@@ -30,5 +30,5 @@ it("ignores a second admission that arrives after the first one has healed the m
   await clock.advanceAsync(100);
   requests[1]?.(encodeAdmission({ term: 2, fence: 11 }));
   await clock.advanceAsync(100);
-  expect(calls).toEqual(["requireServing", "end", "healed"]);
+  expect(calls).toEqual(["admit", "end", "healed"]);
 });
