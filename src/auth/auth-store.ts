@@ -182,6 +182,10 @@ export class AuthStore {
     if (refusal !== undefined) throw refusal;
   }
 
+  hasUser(username: string): boolean {
+    return this.#users.has(username);
+  }
+
   /** The user's login settings, or undefined if there is no such user. */
   passwordOf(username: string): PasswordRecord | undefined {
     const user = this.#users.get(username);

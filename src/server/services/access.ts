@@ -18,6 +18,7 @@ export interface AccessOptions {
   readonly tokens: TokenProvider<AnySignal>;
   /** Use the CN of a verified client certificate as the user name. */
   readonly clientCertAuth: boolean;
+  awaitCurrentState(context: CallContext): Promise<void>;
   readonly defer: (fn: () => void) => void;
 }
 
@@ -94,12 +95,26 @@ export class Access {
       throw rpcError("auth-old-revision");
   }
 
-  /** Requires any authenticated user. @throws user-empty, invalid-auth-token */
-  async requireUser(context: CallContext): Promise<Identity | undefined> {
+  /** Requires a token or a certificate with a name. @throws user-empty, invalid-auth-token */
+  async requireCredentials(context: CallContext): Promise<Identity | undefined> {
     if (!this.enabled) return undefined;
     const caller = await this.identify(context);
     if (caller === undefined && this.enabled) throw rpcError("user-empty");
     return caller;
+  }
+
+  /**
+   * Requires any user that exists. A certificate and a JWT outlive their user.
+   * @throws user-empty, invalid-auth-token
+   */
+  async requireUser(context: CallContext): Promise<Identity | undefined> {
+    const caller = await this.requireCredentials(context);
+    if (caller === undefined || this.#options.auth().hasUser(caller.username)) return caller;
+    // This member may lag behind the user's creation.
+    await this.#options.awaitCurrentState(context);
+    const current = await this.requireCredentials(context);
+    if (current === undefined || this.#options.auth().hasUser(current.username)) return current;
+    throw rpcError(context.token === undefined ? "user-empty" : "invalid-auth-token");
   }
 
   /**

@@ -19,9 +19,11 @@ type PermissionsCore = CurrentStateCore & Pick<ServiceCore, "scheduler" | "state
 
 /** The lease would delete the keys that already name its ID, so the caller must be able to. */
 export function requireGrantable(core: PermissionsCore, id: LeaseId, context: CallContext): Promise<void> {
-  return requireAllowed(core, context, async (permissions) => {
+  return requireAllowed(core, context, async (caller) => {
+    const permissions = core.access.leasePermissions(caller);
     const isForbidden = (key: KeyString): boolean => !permissions.mayWriteKey(key);
-    return !(await inSlices(someKey(core.state.lessor.orphanedKeys(id), isForbidden), core.scheduler.slicer(context)));
+    const orphans = core.state.lessor.orphanedKeys(id);
+    return permissions.unlimited || !(await inSlices(someKey(orphans, isForbidden), core.scheduler.slicer(context)));
   });
 }
 
@@ -31,8 +33,11 @@ export function requireGrantable(core: PermissionsCore, id: LeaseId, context: Ca
  */
 export async function requireTimeToLive(core: PermissionsCore, id: LeaseId, context: CallContext): Promise<void> {
   if (deadlineOf(id) !== undefined) return;
-  await requireAllowed(core, context, async (permissions, isCurrent) => {
+  await requireAllowed(core, context, async (caller, isCurrent) => {
     const { lessor } = core.state;
+    // As in etcd, a JWT from before a change of any user is enough.
+    const permissions = core.access.leasePermissions(caller && { ...caller, revision: core.access.revision });
+    if (permissions.unlimited) return true;
     const isOwn = (key: KeyString): boolean => permissions.mayReadKey(key) || permissions.mayWriteKey(key);
     const hasOwnKey = await inSlices(someKey(lessor.attachedKeys(id), isOwn), core.scheduler.slicer(context));
     return hasOwnKey || (isCurrent && lessor.keyCountOf(id) === 0);
@@ -43,15 +48,14 @@ export async function requireTimeToLive(core: PermissionsCore, id: LeaseId, cont
 async function requireAllowed(
   core: PermissionsCore,
   context: CallContext,
-  isAllowed: (permissions: Permissions, isCurrent: boolean) => Promise<boolean>,
+  isAllowed: (caller: Identity | undefined, isCurrent: boolean) => Promise<boolean>,
 ): Promise<void> {
   const { access } = core;
-  const local = access.leasePermissions(await access.requireUser(context));
-  if (local.unlimited || (await isAllowed(local, false))) return;
+  if (await isAllowed(await access.requireUser(context), false)) return;
   await awaitCurrentState(core, context);
-  const current = access.leasePermissions(await access.requireUser(context));
-  if (current.unlimited || (await isAllowed(current, true))) return;
-  current.requireCurrentUser();
+  const caller = await access.requireUser(context);
+  if (await isAllowed(caller, true)) return;
+  access.leasePermissions(caller).requireCurrentUser();
   throw rpcError("permission-denied");
 }
 

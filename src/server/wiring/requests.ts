@@ -3,6 +3,7 @@
 import { SERVER_VERSION } from "../../api/versions.ts";
 import { passwordWorker, SimpleTokens } from "../../auth/index.ts";
 import { Access } from "../services/access.ts";
+import { awaitCurrentState } from "../services/current-state.ts";
 import { createServices } from "../services/index.ts";
 import { Reads } from "../services/reads.ts";
 import { Writes } from "../services/writes.ts";
@@ -38,7 +39,13 @@ export function createRequests(member: Earlier, assembled: Assembled): Requests 
       appliedIndex: () => member.state.appliedIndex - (member.peers.amongEtcd ? 1 : 0),
       waitApplied: (index, signal) => reads.waitForToken(index + (member.peers.amongEtcd ? 1 : 0), signal),
     });
-  const access = new Access({ auth: () => member.state.auth, tokens, clientCertAuth: config.clientCertAuth, defer: deps.defer });
+  const access: Access = new Access({
+    auth: () => member.state.auth,
+    tokens,
+    clientCertAuth: config.clientCertAuth,
+    awaitCurrentState: (context) => awaitCurrentState(core, context),
+    defer: deps.defer,
+  });
   const writes = new Writes({
     config,
     logger,
