@@ -1,7 +1,7 @@
 /**
- * `npm run suite -- tenants --kubernetes DIR`: runs docs/guides/many-control-planes.md with three API
- * servers on three members. One tenant runs away, and is limited, restored, moved and deleted. The
- * other two must see no failed request.
+ * `npm run suite -- tenants --kubernetes DIR [--minutes 10]`: runs docs/guides/many-control-planes.md
+ * with three API servers on three members. One tenant runs away, and is limited and restored. It then
+ * stays full for those minutes, and is moved and deleted. The other two must see no failed request.
  */
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
@@ -16,13 +16,17 @@ import { Loop } from "../../support/loop.ts";
 import { eventually, sleep } from "../../support/waiting.ts";
 import { guide, Store } from "./store.ts";
 
-const { values } = parseArgs({ options: { kubernetes: { type: "string" } } });
-assert(values.kubernetes !== undefined, "--kubernetes must name a directory with kube-apiserver");
+const { values } = parseArgs({ options: { kubernetes: { type: "string" }, minutes: { type: "string", default: "10" } } });
+assert(values.kubernetes !== undefined, "--kubernetes must name a directory with kube-apiserver and kube-controller-manager");
 const tools = resolve(values.kubernetes);
 
 const PAUSE_MS = 50;
 const MAPS = "/api/v1/namespaces/default/configmaps";
 const EVENTS = "/api/v1/namespaces/default/events";
+const SHOP = "/api/v1/namespaces/shop";
+const MANAGER_LEASE = "/apis/coordination.k8s.io/v1/namespaces/kube-system/leases/kube-controller-manager";
+/** The deletion may need a compaction, and the guide's retention is five minutes. */
+const DELETION_MS = 15 * 60_000;
 const NOISY = { TENANT: "noisy" };
 const MOVING = "Moving a tenant to another cluster";
 
@@ -31,9 +35,15 @@ interface List {
   readonly items: readonly { readonly metadata: { readonly name: string; readonly uid: string }; readonly data?: object }[];
 }
 
+interface Lease {
+  readonly spec: { readonly holderIdentity: string; readonly renewTime: string };
+}
+
 const step = (text: string): void => console.log(`${Math.round(performance.now() / 1000)} s: ${text}`);
 const list = async (kube: KubeApiServer, path: string): Promise<List> => JSON.parse(await kube.send("GET", path));
 const contentsOf = ({ items }: List): unknown[] => items.map(({ metadata: { name, uid }, data }) => ({ name, uid, data }));
+
+const junk = (round: number): object => ({ metadata: { name: `junk-${round}` }, data: { junk: randomBytes(25_000).toString("hex") } });
 
 function apiServer(name: string, port: number): KubeApiServer {
   mkdirSync(join(directory, name));
@@ -43,7 +53,7 @@ function apiServer(name: string, port: number): KubeApiServer {
 async function startApiServer(kube: KubeApiServer, store: Store, tenant: string): Promise<void> {
   const flags = await store.run(guide("Creating a tenant", 1), { TENANT: tenant });
   const [, servers = "", others] = /^--etcd-servers=(\S+) (.*)$/.exec(flags) ?? [];
-  await kube.start(servers, `${others} --event-ttl=10s`);
+  await kube.start(servers, `${others} --event-ttl=10s --endpoint-reconciler-type=lease --advertise-address=192.0.2.1`);
   await eventually("the default namespace exists", () => kube.send("GET", "/api/v1/namespaces/default"));
 }
 
@@ -88,7 +98,6 @@ async function runAwayAndRestore(kube: KubeApiServer, store: Store): Promise<voi
   await kube.send("PATCH", `${MAPS}/prices`, { data: { tea: "300" } });
   await kube.send("DELETE", `${MAPS}/menu`);
   {
-    const junk = (round: number): object => ({ metadata: { name: `junk-${round}` }, data: { junk: randomBytes(25_000).toString("hex") } });
     await using runaway = new Loop((round) => kube.send("POST", MAPS, junk(round)), PAUSE_MS);
     await eventually("the runaway has written 2 MB", () => runaway.successes >= 40);
     const usage = await store.run(guide("Finding and limiting a noisy tenant"), NOISY);
@@ -107,6 +116,28 @@ async function runAwayAndRestore(kube: KubeApiServer, store: Store): Promise<voi
   await startApiServer(kube, store, NOISY.TENANT);
   await checkNothingIsStale(kube, good, seen);
   await untilEventsExpire(kube);
+}
+
+/** Its controller manager keeps its leadership, and can then delete the namespace that fills it. */
+async function stayFull(kube: KubeApiServer, store: Store): Promise<void> {
+  const manager = kube.spawn("kube-controller-manager", `--kubeconfig=${kube.kubeconfig} --secure-port=0 --controllers=namespace`);
+  const leadership = async (): Promise<Lease["spec"]> => (JSON.parse(await kube.send("GET", MANAGER_LEASE)) as Lease).spec;
+  let last = await eventually("the controller manager leads", leadership);
+  await kube.send("POST", "/api/v1/namespaces", { metadata: { name: "shop" } });
+  for (let round = 0; round < 40; round += 1) await kube.send("POST", `${SHOP}/configmaps`, junk(round));
+  await store.run(guide("Finding and limiting a noisy tenant", 1), NOISY);
+  for (const endMs = performance.now() + Number(values.minutes) * 60_000; performance.now() < endMs;) {
+    await sleep(20_000);
+    await assert.rejects(kube.send("POST", `${SHOP}/configmaps`, junk(40)), /has reached its limit/);
+    const now = await leadership();
+    assert.deepEqual([manager.ending, now.holderIdentity, now.renewTime > last.renewTime], [undefined, last.holderIdentity, true]);
+    assert.match(await store.run("holdfastctl get /tenants/noisy/masterleases/ --prefix --keys-only"), /192\.0\.2\.1/);
+    last = now;
+  }
+  step("deleting its namespace");
+  await kube.send("DELETE", SHOP);
+  await eventually("the namespace is gone", () => assert.rejects(kube.send("GET", SHOP), /^Error: 404/).then(() => true), DELETION_MS);
+  await store.run('holdfastctl limit set "/tenants/$TENANT/" --bytes 200MB', NOISY);
 }
 
 async function move(kube: KubeApiServer, from: Store, to: Store): Promise<void> {
@@ -151,6 +182,8 @@ async function run(): Promise<void> {
   step("creating the third tenant");
   await create(noisy, NOISY.TENANT);
   await runAwayAndRestore(noisy, east);
+  step("keeping it full");
+  await stayFull(noisy, east);
   step("moving it");
   await move(noisy, east, west);
   step("deleting it");
