@@ -41,6 +41,7 @@ export const QUEUE_KEYS = {
   due: "due/",
   taken: "taken/",
   workers: "workers/",
+  givenUp: "given-up/",
   paused: "suspended",
   failures: "failures",
   totals: "added/completed",

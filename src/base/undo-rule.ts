@@ -50,7 +50,8 @@ export function scopeOf(prefix: string): string {
 export function ownedAs(key: string, lease: bigint): LeftOut | undefined {
   const name = key.slice(key.lastIndexOf("/") + 1);
   if (lease !== 0n && (name === lease.toString(16) || name === String(lease))) return "ownership";
-  if (QUEUE.test(key) && key.startsWith(scopeOf(key) + QUEUE_KEYS.taken)) return "ownership";
+  // A restored notice would let `onGiveUp` commit its writes a second time.
+  if (QUEUE.test(key) && [QUEUE_KEYS.taken, QUEUE_KEYS.givenUp].some((name) => key.startsWith(scopeOf(key) + name))) return "ownership";
   return /holdfast\/schedules\/[^/]+\//.test(key) ? "schedule" : undefined;
 }
 

@@ -69,7 +69,7 @@ export type {
   WorkQueueOptions,
 } from "./jobs/job-types.ts";
 export type { QueueRateLimit } from "./jobs/permits.ts";
-export type { FailedAttempt, GivenUpJob, RetryOptions } from "./jobs/policy.ts";
+export type { FailedAttempt, GivenUpJob, GiveUpContext, RetryOptions } from "./jobs/policy.ts";
 export { NonRetryableError, RetryAfterError, type RetryAfterOptions } from "./jobs/retry-errors.ts";
 export { WorkQueue } from "./jobs/work-queue.ts";
 export type { HeldLock, LockContext, Mutex } from "./mutex.ts";

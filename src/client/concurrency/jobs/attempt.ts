@@ -42,10 +42,13 @@ export interface AttemptContext<V = string, K = string> {
   readonly finishWith: <T>(fn: (transaction: Transaction<V, K>) => Promise<T> | T) => Promise<T>;
 }
 
+/** What an attempt needs of a policy. A call of `onGiveUp` has its own. */
+export type AttemptPolicy = Pick<JobPolicy, "layout" | "report" | "succeeded" | "finished" | "failed" | "aborted" | "interrupted">;
+
 /** The worker that an attempt runs in. */
 export interface AttemptHost<V, K> {
   readonly client: EtcdClient<V, K>;
-  readonly policy: JobPolicy;
+  readonly policy: AttemptPolicy;
   readonly workerKey: string;
   /** Aborted when the worker stops sending requests. */
   readonly stopped: AbortSignal;

@@ -111,10 +111,16 @@ export class Dispatcher<V, K> {
       await settlesWithin(clock, STOP_MS, settled);
       await settlesWithin(clock, RETURN_MS, consumer.written());
     }
+    // A call of `onGiveUp` needs the session to commit.
+    const reported = (): Promise<unknown> => settlesWithin(clock, Math.max(endMs - clock.monotonicMs(), STOP_MS), this.#policy.reported());
+    await reported();
     if (consumer.lingering === 0) await this.#remove(consumer, reason);
     // The remaining handlers hold their keys, so the session must outlast them.
-    else settled.then(() => this.#remove(consumer, reason)).catch((error: unknown) => this.#policy.report(error));
-    await settlesWithin(clock, Math.max(endMs - clock.monotonicMs(), STOP_MS), this.#policy.reported());
+    else
+      settled
+        .then(reported)
+        .then(() => this.#remove(consumer, reason))
+        .catch((error: unknown) => this.#policy.report(error));
   }
 
   async #remove(consumer: Consumer<V, K>, reason: ClosedError): Promise<void> {

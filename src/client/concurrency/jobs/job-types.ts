@@ -27,7 +27,8 @@ export interface Job<V = string, K = string> extends AttemptContext<V, K>, JobOr
   readonly value: V;
 }
 
-export interface WorkQueueOptions extends RetryOptions {
+// biome-ignore lint/suspicious/noExplicitAny: as in RetryOptions
+export interface WorkQueueOptions<V = any, K = any> extends RetryOptions<V, K> {
   /**
    * Limits how many attempts start, across all workers that have this option. The other jobs stay
    * waiting, which costs nothing. Default: no limit.

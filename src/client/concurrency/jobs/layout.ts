@@ -11,6 +11,7 @@
  *     stop/<worker>              notifies the worker of an abort; attached to the same lease
  *     limit/<window length>      the current window of the queue's rate limit
  *     suspended                  the queue is paused
+ *     given-up/<worker>/<claim>/<id>   the worker owes a call of `onGiveUp`: see give-ups.ts
  *
  * A worker watches the range from `ready` to `workers`. A key that workers must notice therefore
  * needs a name that sorts between those two.
@@ -128,6 +129,7 @@ export class QueueLayout {
   readonly timedOrdered: string;
   readonly activeOrdered: string;
   readonly deadOrdered: string;
+  readonly givenUp: string;
   readonly stop: string;
   readonly paused: string;
 
@@ -149,6 +151,7 @@ export class QueueLayout {
     this.timedOrdered = this.pathOf(FOLDERS.timedOrdered);
     this.activeOrdered = this.pathOf(FOLDERS.activeOrdered);
     this.deadOrdered = this.pathOf(FOLDERS.deadOrdered);
+    this.givenUp = prefix + QUEUE_KEYS.givenUp;
     this.stop = `${prefix}stop/`;
     this.paused = prefix + QUEUE_KEYS.paused;
   }
@@ -212,6 +215,16 @@ export class QueueLayout {
   deadKey({ id, line, key }: ActiveJob): string {
     if (line === undefined) return this.dead + id;
     return (this.isOrdered(key) ? this.deadOrdered : this.deadKeyed) + id;
+  }
+
+  /** The claim's revision distinguishes the notices of a job that is retried and given up again. */
+  noticeKey(worker: string, { id, revision }: ActiveJob): string {
+    return `${this.givenUp}${worker}/${revision}/${id}`;
+  }
+
+  /** The key of a notice once `worker` has taken it over. */
+  movedNoticeKey(key: string, worker: string): string {
+    return `${this.givenUp}${worker}/${this.#segment(key, 2)}/${this.idOf(key)}`;
   }
 
   /** The `ready` key that the value of a `due` key names. */

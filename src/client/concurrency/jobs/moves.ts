@@ -29,6 +29,14 @@ export interface Claim {
   readonly isAborted: boolean;
 }
 
+/** A `given-up` key of this worker: see give-ups.ts. */
+export type Notice = Pick<KeyValue<Uint8Array>, "key" | "value" | "modRevision">;
+
+/** An ending that was written, and the notice that was stored with it. */
+export interface Left extends ClaimEnd {
+  readonly notice?: Notice;
+}
+
 interface Move extends TxnOp {
   /** The same move with less to store. */
   readonly lean?: TxnOp;
@@ -52,10 +60,11 @@ export class Moves {
   readonly #layout: QueueLayout;
   readonly #worker: string;
   readonly #stopped: AbortSignal;
+  readonly #storesNotices: boolean;
   readonly #batcher: Batcher<Move, MoveResult>;
   readonly #failures: Batcher<undefined, undefined>;
 
-  constructor(client: RecordClient, layout: QueueLayout, worker: string, stopped: AbortSignal) {
+  constructor(client: RecordClient, layout: QueueLayout, worker: string, stopped: AbortSignal, storesNotices: boolean) {
     const { clock } = client;
     const { starts } = processStateOf(clock);
     const failures = new Counter(client, layout.prefix + QUEUE_KEYS.failures);
@@ -63,6 +72,7 @@ export class Moves {
     this.#layout = layout;
     this.#worker = worker;
     this.#stopped = stopped;
+    this.#storesNotices = storesNotices;
     this.#batcher = new Batcher({ share: () => 1 / BATCH_MAX, send: (moves) => this.#send(moves), clock, gather: () => starts.burst });
     this.#failures = new Batcher({
       share: () => 0,
@@ -126,14 +136,20 @@ export class Moves {
    * Ends a claim, and returns the ending that was written. Undefined if the claim has ended before.
    * @param deadWorkerKey for the claim of another worker: its key, which must be gone
    */
-  async leave(job: ActiveJob, ending: ClaimEnd, deadWorkerKey?: string): Promise<ClaimEnd | undefined> {
+  async leave(job: ActiveJob, ending: ClaimEnd, deadWorkerKey?: string): Promise<Left | undefined> {
     const layout = this.#layout;
     const { leanOps, ifAborted } = ending;
     const conditions = [compare.modRevision(job.key, "=", job.revision)];
     if (deadWorkerKey !== undefined) conditions.push(compare.absent(deadWorkerKey));
-    const writesOf = ({ ops, keepsLine }: ClaimEnd): Op[] => [...layout.release(job, keepsLine), ...ops];
+    const mayGiveUp = (ifAborted ?? ending).givenUp !== undefined;
+    const noticeKey = mayGiveUp && this.#storesNotices ? layout.noticeKey(this.#worker, job) : undefined;
+    const writesOf = ({ ops, keepsLine, givenUp }: ClaimEnd): Op[] => {
+      const writes = [...layout.release(job, keepsLine), ...ops];
+      if (noticeKey !== undefined && givenUp !== undefined) writes.push(op.put(noticeKey, encodeRecord(givenUp)));
+      return writes;
+    };
     const moveWith = (usual: ClaimEnd): TxnOp => {
-      // If the response is lost, the stored record shows whether this move gave the job up.
+      // If the response is lost, the notice or the stored record shows whether this move gave the job up.
       const { givenUp, ops } = ifAborted ?? usual;
       const record = givenUp && (ops.at(-1) as PutOp);
       const isRecorded = record === undefined ? [] : [op.txn({ if: [compare.value(record.key, "=", record.value)] })];
@@ -141,12 +157,36 @@ export class Moves {
         ifAborted === undefined
           ? writesOf(usual)
           : [op.txn({ if: [layout.isAborted(job.id)], do: writesOf(ifAborted), else: writesOf(usual) })];
-      return op.txn({ if: conditions, do: writes, else: isRecorded });
+      return op.txn({ if: conditions, do: writes, else: noticeKey === undefined ? isRecorded : [op.get(noticeKey)] });
     };
     const move = leanOps === undefined ? moveWith(ending) : { ...moveWith(ending), lean: moveWith({ ...ending, ops: leanOps }) };
-    const { succeeded, results, wasResent } = await this.#batcher.submit(move);
-    if ((succeeded || wasResent) && (results[0] as MoveResult | undefined)?.succeeded === true) return ifAborted ?? ending;
-    return succeeded ? ending : undefined;
+    const { succeeded, results, wasResent, revision } = await this.#batcher.submit(move);
+    if (!succeeded && noticeKey !== undefined) return results[0] === undefined ? undefined : { ...ending, notice: results[0] as Notice };
+    const isGivenUp = (succeeded || wasResent) && (results[0] as MoveResult | undefined)?.succeeded === true;
+    const written = isGivenUp ? (ifAborted ?? ending) : succeeded ? ending : undefined;
+    if (noticeKey === undefined || written?.givenUp === undefined) return written;
+    return { ...written, notice: { key: noticeKey, value: encodeRecord(written.givenUp), modRevision: revision } };
+  }
+
+  /** Moves the notice of a dead worker to this one. Undefined if another worker was first. */
+  async takeNotice(orphan: Written, value: Uint8Array): Promise<Notice | undefined> {
+    const layout = this.#layout;
+    const key = layout.movedNoticeKey(orphan.key, this.#worker);
+    const conditions = [
+      compare.modRevision(orphan.key, "=", orphan.modRevision),
+      compare.absent(layout.workerKeyOf(orphan.key)),
+      compare.exists(layout.workers + this.#worker),
+    ];
+    const move = op.txn({ if: conditions, do: [deleteKey(orphan.key), op.put(key, value)], else: [op.get(key)] });
+    const { succeeded, results, revision } = await this.#batcher.submit(move);
+    return succeeded ? { key, value, modRevision: revision } : (results[0] as Notice | undefined);
+  }
+
+  /** Returns false if another worker has certainly taken the notice over. */
+  async deleteNotice({ key, revision }: ActiveJob): Promise<boolean> {
+    const removal = op.txn({ if: [compare.modRevision(key, "=", revision)], do: [deleteKey(key)] });
+    const { succeeded, wasResent } = await this.#batcher.submit(removal);
+    return succeeded || wasResent;
   }
 
   /** The revision of the abort of this `active` key. Undefined if it has none, or has changed. */

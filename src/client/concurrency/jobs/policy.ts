@@ -6,6 +6,7 @@ import type { Op } from "../../txn.ts";
 import { warn } from "../../warning.ts";
 import { deleteKey } from "../delete-key.ts";
 import { callback, integer, milliseconds } from "../recipe-input.ts";
+import type { AttemptContext } from "./attempt.ts";
 import { padded, stackOf, summaryOf } from "./error-text.ts";
 import { decodeId } from "./job-input.ts";
 import { type DeadRecord, type JobRecord, originOf } from "./job-record.ts";
@@ -31,8 +32,17 @@ export interface GivenUpJob {
   readonly error: string;
 }
 
+/**
+ * The argument of `onGiveUp`. Its `finish` commits at most once for all calls about one give-up,
+ * and leaves the dead letter in place. Only the fields of {@link GivenUpJob} are enumerable.
+ */
+export interface GiveUpContext<V = string, K = string>
+  extends GivenUpJob,
+    Pick<AttemptContext<V, K>, "signal" | "finish" | "finishIf" | "finishWith"> {}
+
 /** Options that work queues and schedules share. They apply to the handlers in this process. */
-export interface RetryOptions {
+// biome-ignore lint/suspicious/noExplicitAny: options without type arguments must fit a client with any codecs
+export interface RetryOptions<V = any, K = any> {
   /** How many times a handler may fail before the job is given up. Default 5. */
   readonly attempts?: number | undefined;
   /** The delay after the first failure. It doubles with each further one. Default 1000. */
@@ -53,10 +63,11 @@ export interface RetryOptions {
    */
   readonly onError?: ((error: unknown, attempt: FailedAttempt | undefined) => void) | undefined;
   /**
-   * Called when a job is given up for any reason, in the process that has stored that. Default:
+   * Called at least once when a job is given up for any reason. It is called again if it throws, and
+   * in another process if its own dies. Pass its writes to `job.finish` to commit them once. Default:
    * emit a process warning, unless your own `onError` has received the job's last error.
    */
-  readonly onGiveUp?: ((job: GivenUpJob) => unknown) | undefined;
+  readonly onGiveUp?: ((job: GiveUpContext<V, K>) => unknown) | undefined;
 }
 
 export const RETRY_NAMES = {
@@ -101,27 +112,26 @@ export const ABORTED = { name: "AbortError", message: "the job was aborted on re
 const SUSPECT_CRASHES = 2;
 /** It grows with each crash, until it is longer than the culprit needs to crash. */
 const PROBATION = { firstMs: 1000, factor: 4 } as const;
+/** A job with one attempt, such as a payment, still needs its `onGiveUp` to succeed. */
+const GIVE_UP_CALLS_MIN = 10;
 
 export class JobPolicy {
   readonly layout: QueueLayout;
   readonly ttlSeconds: number;
+  /** Without it, the worker stores no notices and takes none over. */
+  readonly onGiveUp: RetryOptions["onGiveUp"];
   readonly #kind: JobKind;
   readonly #attempts: number;
   readonly #backoffMs: number;
   readonly #backoffMaxMs: number;
   readonly #redeliveries: number;
   readonly #onError: NonNullable<RetryOptions["onError"]>;
-  readonly #onGiveUp: NonNullable<RetryOptions["onGiveUp"]>;
-  /** The calls of `onGiveUp` that are still running. They never reject. */
-  readonly #reports = new Set<Promise<void>>();
+  readonly #hasOwnOnError: boolean;
+  /** The calls of `onGiveUp` that are running, or whose outcome is being written. */
+  readonly #reports = new Set<Promise<unknown>>();
 
   constructor(layout: QueueLayout, kind: JobKind, options: RetryOptions) {
     const { title } = kind;
-    const warnOfLoss: RetryOptions["onGiveUp"] = ({ id, reason, error }) => {
-      // Programs pass `onError` to keep the failures of their handlers off stderr.
-      const isReported = options.onError !== undefined && (reason === "attempts" || reason === "non-retryable");
-      if (!isReported) warn("HOLDFAST_JOB_GIVEN_UP", `${title}: gave up ${id}: ${error}`);
-    };
     const warnAbout: RetryOptions["onError"] = (error, job) =>
       warn("HOLDFAST_JOB_ERROR", `${title}: ${job === undefined ? "" : `attempt ${job.attempt} of ${job.id} failed: `}${summaryOf(error)}`);
     this.layout = layout;
@@ -132,7 +142,19 @@ export class JobPolicy {
     this.#backoffMaxMs = milliseconds("backoffMaxMs", options.backoffMaxMs ?? Math.max(3_600_000, this.#backoffMs));
     this.#redeliveries = integer("redeliveries", options.redeliveries ?? 10, 0);
     this.#onError = callback("onError", options.onError ?? warnAbout);
-    this.#onGiveUp = callback("onGiveUp", options.onGiveUp ?? warnOfLoss);
+    this.#hasOwnOnError = options.onError !== undefined;
+    const onGiveUp = options.onGiveUp ?? undefined;
+    this.onGiveUp = onGiveUp === undefined ? undefined : callback("onGiveUp", onGiveUp);
+  }
+
+  /** How often and when `onGiveUp` is called again. */
+  get giveUpLimits(): Readonly<Record<"attempts" | "redeliveries" | "backoffMs" | "backoffMaxMs", number>> {
+    return {
+      attempts: Math.max(this.#attempts, GIVE_UP_CALLS_MIN),
+      redeliveries: Math.max(this.#redeliveries, GIVE_UP_CALLS_MIN),
+      backoffMs: this.#backoffMs,
+      backoffMaxMs: this.#backoffMaxMs,
+    };
   }
 
   get title(): string {
@@ -147,22 +169,22 @@ export class JobPolicy {
     }
   }
 
-  reportGivenUp(job: GivenUpJob): void {
-    const report = this.#callOnGiveUp(job).finally(() => this.#reports.delete(report));
-    this.#reports.add(report);
+  /** Stands in for a missing `onGiveUp`. */
+  warnOfGiveUp({ id, reason, error }: GivenUpJob): void {
+    // Programs pass `onError` to keep the failures of their handlers off stderr.
+    const isReported = this.#hasOwnOnError && (reason === "attempts" || reason === "non-retryable");
+    if (!isReported) warn("HOLDFAST_JOB_GIVEN_UP", `${this.title}: gave up ${id}: ${error}`);
+  }
+
+  /** Makes {@link reported} wait for a call of `onGiveUp`. */
+  track<T>(call: Promise<T>): Promise<T> {
+    this.#reports.add(call);
+    return call.finally(() => this.#reports.delete(call));
   }
 
   /** Resolves when the running calls of `onGiveUp` have ended. */
   async reported(): Promise<void> {
-    await Promise.all(this.#reports);
-  }
-
-  async #callOnGiveUp(job: GivenUpJob): Promise<void> {
-    try {
-      await this.#onGiveUp(job);
-    } catch (thrown) {
-      warn("HOLDFAST_JOB_GIVEN_UP", `${this.title}: gave up ${job.id}, and onGiveUp threw ${summaryOf(thrown)}`);
-    }
+    await Promise.allSettled(this.#reports);
   }
 
   succeeded(job: ActiveJob): readonly Op[] {

@@ -76,7 +76,7 @@ export class WorkQueue<V = string, K = string> {
   #dispatcher: Dispatcher<V, K> | undefined;
   #retriedAtMs = Number.NEGATIVE_INFINITY;
 
-  constructor(client: EtcdClient<V, K>, name: string, options: WorkQueueOptions = {}) {
+  constructor(client: EtcdClient<V, K>, name: string, options: WorkQueueOptions<NoInfer<V>, NoInfer<K>> = {}) {
     QUEUE_OPTIONS.check("WorkQueue", options);
     const layout = new QueueLayout(prefixOf("queues", name));
     const kind: JobKind = {

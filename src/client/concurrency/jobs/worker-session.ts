@@ -5,6 +5,7 @@
  * is retired. A retired session claims nothing more and revokes its lease when its jobs have ended.
  * Any write whose outcome stays unknown retires the session, so a job cannot get stuck with a live
  * worker that does not know about it. A retired session still follows the aborts of its jobs.
+ * The same holds for its notices, and their calls of `onGiveUp`.
  */
 import { pauseUnlessAborted, soon } from "../../../base/async/waiting.ts";
 import type { Timer } from "../../../base/clock.ts";
@@ -21,6 +22,7 @@ import type { Session } from "../session.ts";
 import { Attempt, type AttemptHost } from "./attempt.ts";
 import type { ReadyJob } from "./choice.ts";
 import type { Consumer } from "./consumer.ts";
+import { GiveUps } from "./give-ups.ts";
 import type { IsolatedWorker, Suspect } from "./isolation.ts";
 import { type AbortRecord, type ActiveRecord, jobRecord, type WorkerRecord } from "./job-record.ts";
 import type { ActiveJob, QueueLayout } from "./layout.ts";
@@ -79,6 +81,7 @@ export class WorkerSession<V, K> implements AttemptHost<V, K>, IsolatedWorker {
   readonly #window: ReadyWindow;
   readonly #lines: Lines;
   readonly #moves: Moves;
+  readonly #giveUps: GiveUps<V, K>;
   readonly #permits: Permits | undefined;
   readonly #retired = new AbortController();
   /** The keys of all live workers, sorted. */
@@ -102,7 +105,20 @@ export class WorkerSession<V, K> implements AttemptHost<V, K>, IsolatedWorker {
     this.#layout = policy.layout;
     this.#owner = owner;
     this.#window = new ReadyWindow(policy.layout, (record) => policy.probationMs(record));
-    this.#moves = new Moves(this.#records, policy.layout, session.suffix, stopped);
+    this.#moves = new Moves(this.#records, policy.layout, session.suffix, stopped, policy.onGiveUp !== undefined);
+    this.#giveUps = new GiveUps({
+      client: this.client,
+      records: this.#records,
+      policy,
+      workerKey: this.workerKey,
+      stopped,
+      moves: this.#moves,
+      retired: this.#retired,
+      onReleased: () => {
+        this.dispatchSoon();
+        this.#endIfDrained();
+      },
+    });
     this.#lines = new Lines({
       client: this.#records,
       policy,
@@ -274,11 +290,13 @@ export class WorkerSession<V, K> implements AttemptHost<V, K>, IsolatedWorker {
     });
     const nowMs = this.client.clock.wallMs();
     await Promise.all(orphans.map(({ worker, job }) => this.#leave(job, this.policy.interrupted(job, nowMs, "gone"), worker)));
+    if (this.policy.onGiveUp !== undefined) await this.#giveUps.takeOver(this.#workers, signal);
   }
 
   async #leave(job: ActiveJob, ending: ClaimEnd, deadWorkerKey?: string): Promise<boolean> {
     const written = await this.#moves.leave(job, ending, deadWorkerKey);
-    if (written?.givenUp !== undefined) this.policy.reportGivenUp(written.givenUp);
+    if (written?.notice !== undefined) this.#giveUps.deliver(written.notice);
+    else if (written?.givenUp !== undefined) this.policy.warnOfGiveUp(written.givenUp);
     return written !== undefined;
   }
 
@@ -315,7 +333,7 @@ export class WorkerSession<V, K> implements AttemptHost<V, K>, IsolatedWorker {
   }
 
   get #mayClaim(): boolean {
-    return !this.#isPaused && !this.#retired.signal.aborted && !this.stopped.aborted;
+    return !this.#isPaused && !this.#retired.signal.aborted && !this.stopped.aborted && !this.#giveUps.isFull;
   }
 
   async #process(ready: ReadyJob, consumer: Consumer<V, K>, suspect: Suspect | undefined): Promise<void> {
@@ -405,12 +423,13 @@ export class WorkerSession<V, K> implements AttemptHost<V, K>, IsolatedWorker {
   #lose(reason: unknown): void {
     this.#retired.abort(reason);
     for (const attempt of this.#attempts) attempt.abort(reason);
+    this.#giveUps.lose(reason);
     this.#shared.isolation.remove(this);
     this.#shared.starts.leases.delete(this.#session.lease);
     this.#session.lease.abandon();
   }
 
   #endIfDrained(): void {
-    if (this.#retired.signal.aborted && this.#held.size === 0) void this.end();
+    if (this.#retired.signal.aborted && this.#held.size === 0 && this.#giveUps.isEmpty) void this.end();
   }
 }

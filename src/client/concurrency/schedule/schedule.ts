@@ -27,7 +27,8 @@ export interface ScheduledRun<V = string, K = string> extends AttemptContext<V, 
   readonly scheduledAt: Date;
 }
 
-export interface ScheduleOptions extends RetryOptions, ReplaceOptions {
+// biome-ignore lint/suspicious/noExplicitAny: as in RetryOptions
+export interface ScheduleOptions<V = any, K = any> extends RetryOptions<V, K>, ReplaceOptions {
   /** An IANA name such as "Europe/Berlin". Default "UTC", whatever the machine's time zone is. */
   readonly timeZone?: string | undefined;
   /** Default "latest". */
@@ -99,7 +100,7 @@ export function schedule<V, K>(
   name: string,
   cron: string,
   handler: (run: ScheduledRun<V, K>) => unknown,
-  options: ScheduleOptions = {},
+  options: ScheduleOptions<NoInfer<V>, NoInfer<K>> = {},
 ): Schedule {
   OPTIONS.check("schedule", options);
   callback("the handler", handler);
