@@ -22,6 +22,7 @@ export type ClientErrorReason =
   | "lock-lost"
   | "job-lost"
   | "job-exists"
+  | "job-running"
   | "record-exists"
   | "wrong-clock"
   | "lock-busy"

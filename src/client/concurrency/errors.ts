@@ -78,6 +78,18 @@ export class JobExistsError extends ClientError {
   }
 }
 
+/** A transaction cannot change the job, because a worker is running it. The call has changed nothing. */
+export class JobRunningError extends ClientError {
+  readonly id: string;
+
+  constructor({ queue, id }: { queue: string; id: string }) {
+    const finding = `queue ${queue}: the job ${JSON.stringify(id)} cannot be changed while it is running`;
+    super("job-running", GrpcCode.FailedPrecondition, `${finding}; try again when it has ended, or abort it first`);
+    this.name = "JobRunningError";
+    this.id = id;
+  }
+}
+
 /** A schedule has reached a time in this process's future, so some clock is or was wrong. */
 export class ScheduleClockError extends ClientError {
   constructor({ key, reachedMs, nowMs, continues }: { key: string; reachedMs: number; nowMs: number; continues: boolean }) {

@@ -25,7 +25,7 @@ export class StmScope {
     if (attempt.client.caller !== client.caller || !equalBytes(inner.subarray(0, outer.length), outer))
       throw new InvalidUseError("stm cannot reach these keys; run it on their client, or on one from which that client is derived");
     if (attempt.isolation === "read-committed")
-      throw new InvalidUseError('counters and collections need an isolation other than "read-committed"');
+      throw new InvalidUseError('queues, counters and collections need an isolation other than "read-committed"');
     this.attempt = attempt;
     this.#offset = inner.subarray(outer.length);
     this.#namespaceLength = inner.length;
@@ -44,6 +44,19 @@ export class StmScope {
 
   adopt(key: string, kv: AdoptedRead | undefined): void {
     this.attempt.adopt(this.#key(key), kv);
+  }
+
+  /**
+   * The transaction runs again unless the key has this mod revision. Its value stays unknown, so a
+   * conflict never touches the key: see stm-fairness.ts. Do not `read` it afterwards.
+   */
+  requireRevision(key: string, modRevision: number): void {
+    this.attempt.adopt(this.#key(key), { modRevision } as AdoptedRead);
+  }
+
+  /** The stored key. */
+  nameOf(key: string): KeyString {
+    return this.attempt.nameOf(this.#key(key));
   }
 
   knows(key: string): boolean {

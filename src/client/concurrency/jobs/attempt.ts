@@ -6,6 +6,7 @@ import { type Compare, compare, type Op, op } from "../../txn.ts";
 import { JobLostError } from "../errors.ts";
 import { untilAnswered } from "../outages.ts";
 import { runUntilCommitted, type Transaction } from "../stm.ts";
+import { ATTEMPT } from "../stm-attempt.ts";
 import type { ActiveJob } from "./layout.ts";
 import { ABORTED, type ClaimEnd, type JobPolicy } from "./policy.ts";
 import { isPostponement } from "./retry-errors.ts";
@@ -68,6 +69,12 @@ type Outcome = { readonly kind: "succeeded" | "interrupted" | "aborted" } | { re
 const LINGER = { timeouts: 10, minMs: 60_000 } as const;
 const SUCCEEDED: Outcome = { kind: "succeeded" };
 const INTERRUPTED: Outcome = { kind: "interrupted" };
+const claimsOfRuns = new WeakMap<object, ActiveJob>();
+
+/** The claim that ends with the commit of this run of an `stm` function, if it is in `finishWith`. */
+export function claimFinishedBy(run: object): ActiveJob | undefined {
+  return claimsOfRuns.get(run);
+}
 
 export class Attempt<V, K> {
   readonly job: ActiveJob;
@@ -173,7 +180,11 @@ export class Attempt<V, K> {
   }
 
   async finishWith<T>(fn: (transaction: Transaction<V, K>) => Promise<T> | T): Promise<T> {
-    return (await runUntilCommitted(this.#host.client, fn, {}, (conditions, ops) => this.finishIf(conditions, ops))).value;
+    const run = (transaction: Transaction<V, K>): Promise<T> | T => {
+      claimsOfRuns.set(Reflect.get(transaction, ATTEMPT), this.job);
+      return fn(transaction);
+    };
+    return (await runUntilCommitted(this.#host.client, run, {}, (conditions, ops) => this.finishIf(conditions, ops))).value;
   }
 
   async #commit(conditions: readonly Compare<V, K>[], ops: readonly Op<V, K>[]): Promise<boolean> {

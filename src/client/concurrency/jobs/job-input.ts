@@ -1,11 +1,14 @@
 /** Checks the options of a job, and converts its ID and key to and from their form in the store. */
 import { utf8Bytes } from "../../../base/bytes/bytes.ts";
 import { InvalidUseError } from "../../errors.ts";
+import { OptionNames } from "../../option-names.ts";
 import { flag } from "../recipe-input.ts";
 import type { DueOptions } from "./due-time.ts";
 import type { Origin } from "./job-record.ts";
 import type { JobOptions } from "./job-types.ts";
 
+export const JOB_NAMES = { delayMs: true, runAt: true, id: true, key: true, ordered: true, metadata: true } as const;
+export const JOB_OPTIONS = new OptionNames<JobOptions>(JOB_NAMES);
 const KEY_LENGTH_MAX = 256;
 /** Every move of the job stores its metadata again, and sends it to every worker. */
 const METADATA_BYTES_MAX = 1024;

@@ -1,5 +1,6 @@
 /** The options and results of `WorkQueue`. */
 
+import type { ValueInput } from "../../coding.ts";
 import type { CallOptions } from "../../deadline.ts";
 import type { Instant } from "../../instant.ts";
 import type { ReplaceOptions } from "../replacement.ts";
@@ -96,6 +97,27 @@ export interface RescheduleOptions extends CallOptions {
 export interface RescheduleAtOptions extends CallOptions {
   /** The new due time. A past date means now. */
   readonly runAt: Date | Instant;
+}
+
+/**
+ * A queue inside an `stm` function. Its changes commit with the transaction, and later calls see
+ * them. A change of a running job throws `JobRunningError`. In `finishWith`, the finishing job counts
+ * as finished.
+ */
+export interface QueueTransaction<V = string> {
+  /** Undefined if the job has finished or never existed. */
+  get(id: string): Promise<JobStatus<V> | undefined>;
+  /**
+   * Adds a job, and deletes any waiting, delayed or dead job with its ID. The new job takes nothing
+   * from the old one, not even its due time or key. Returns whether there was one.
+   */
+  replace(value: ValueInput<V>, options: JobOptions & { readonly id: string }): Promise<boolean>;
+  /** Changes only the value, so the job keeps its state and place. False if there is no such job. */
+  setValue(id: string, value: ValueInput<V>): Promise<boolean>;
+  /** Gives a job a new due time. False unless it is delayed, or waiting and not ordered. */
+  reschedule(id: string, options: Pick<RescheduleOptions, "delayMs"> | Pick<RescheduleAtOptions, "runAt">): Promise<boolean>;
+  /** Deletes a waiting, delayed or dead job. False if there is no such job. */
+  cancel(id: string): Promise<boolean>;
 }
 
 /** A job that has used up its attempts. */

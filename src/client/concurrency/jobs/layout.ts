@@ -1,7 +1,7 @@
 /**
  * The keys of a work queue, and the transactions that move a job between its states.
  *
- *     jobs/<id>                  the payload, written once
+ *     jobs/<id>                  the payload; only a transaction of the program rewrites it
  *     ready/<due>-<order>/<id>   the job waits for a worker, or for its due time
  *     active/<worker>/<id>       a worker runs the job
  *     dead/<id>                  the job has used up its attempts

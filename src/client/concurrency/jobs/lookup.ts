@@ -10,12 +10,24 @@ const PAGE_SIZE = 10_000;
 
 type Entry = KeyValue<Uint8Array>;
 
-export interface FoundJob {
+export interface JobState {
   readonly folder: "ready" | "active" | "dead";
   /** Its key in that folder. */
-  readonly entry: Entry;
+  readonly entry: Pick<Entry, "key" | "value">;
   readonly payload: Uint8Array;
   readonly isAborted: boolean;
+}
+
+export interface FoundJob extends JobState {
+  readonly entry: Entry;
+}
+
+export interface Finding {
+  readonly job: FoundJob | undefined;
+  /** 0 if there is no payload. */
+  readonly payloadRevision: number;
+  /** The revision of the reads. */
+  readonly revision: number;
 }
 
 export class JobLookup {
@@ -27,21 +39,27 @@ export class JobLookup {
     this.#layout = layout;
   }
 
-  /** All reads use one revision, so a job that moves meanwhile is still found. */
   async find(id: string, options: CallOptions | undefined): Promise<FoundJob | undefined> {
+    return (await this.findAt(id, { ...options, revision: 0 })).job;
+  }
+
+  /** All reads use one revision, so a job that moves meanwhile is still found. 0 is the current one. */
+  async findAt(id: string, { revision: wanted, ...options }: CallOptions & { readonly revision: number }): Promise<Finding> {
     const { jobs, dead, due, ready, active, deadKeyed, activeKeyed, timed, waiting } = this.#layout;
     const { deadOrdered, activeOrdered, unsorted, waitingOrdered } = this.#layout;
     // Without a position in the ID, this reads a key that never exists.
     const firstKey = this.#layout.readyKeyIn(id) ?? ready;
-    const txn = this.#client.txn().do(op.get(jobs + id), op.get(dead + id), op.get(due + id), op.get(firstKey));
-    const { results, revision } = await txn.commit(options);
+    const get = (key: string) => op.get(key, { revision: wanted });
+    const txn = this.#client.txn().do(get(jobs + id), get(dead + id), get(due + id), get(firstKey));
+    const { results, revision: current } = await txn.commit(options);
+    const revision = wanted || current;
     const [payload, letter, hint, first] = results;
-    if (payload === undefined) return undefined;
+    if (payload === undefined) return { job: undefined, payloadRevision: 0, revision };
     const at = { ...options, revision };
     const found = (folder: FoundJob["folder"], entry: Entry | undefined): FoundJob | undefined =>
       entry && { folder, entry, payload: payload.value, isAborted: this.#layout.hasAbort(entry.key, entry.value, hint?.value) };
     const added = payload.modRevision;
-    return (
+    const job =
       found("dead", letter) ??
       found("ready", first) ??
       found("ready", hint && (await this.#client.get(this.#layout.hintedKey(id, utf8Text(hint.value)), at))) ??
@@ -57,8 +75,8 @@ export class JobLookup {
       found("ready", await this.#search(waiting, id, at)) ??
       found("ready", await this.#search(timed, id, at)) ??
       found("ready", await this.#search(waitingOrdered, id, at)) ??
-      found("ready", await this.#search(unsorted, id, at))
-    );
+      found("ready", await this.#search(unsorted, id, at));
+    return { job, payloadRevision: added, revision };
   }
 
   /** Applies the writes that `plan` returns for the job's current state. False if it has none. */

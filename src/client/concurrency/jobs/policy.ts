@@ -193,7 +193,8 @@ export class JobPolicy {
 
   /** The writes of `finish`. A successor with the job's own ID overwrites its payload. */
   finished(job: ActiveJob, ops: readonly Op[], namespace: Uint8Array): readonly Op[] {
-    const successorIn = (one: Op) => this.layout.additionIn(one, job.id, namespace);
+    const successorIn = (one: Op) =>
+      one.op === "put" && one.key === this.layout.jobs + job.id ? [one] : this.layout.additionIn(one, job.id, namespace);
     return ops.some(successorIn) ? ops.flatMap((one) => successorIn(one) ?? one) : [...this.succeeded(job), ...ops];
   }
 

@@ -13,15 +13,18 @@ import { callback, integer, milliseconds, oneOf, prefixOf } from "../recipe-inpu
 import { encodeRecord, type RecordClient } from "../records.ts";
 import { enlist } from "../replacement.ts";
 import type { WaitOptions } from "../session.ts";
+import type { AnyTransaction } from "../stm-scope.ts";
 import { cancelLine } from "./cancel-line.ts";
+import { cancellation, rescheduling } from "./changes.ts";
 import { abortJob, pauseQueue } from "./control.ts";
 import { countJobs, type QueueCounts } from "./counts.ts";
 import { type CloseOptions, Dispatcher, type Worker } from "./dispatcher.ts";
 import { type DueOptions, requiredDueTime } from "./due-time.ts";
 import { withStack } from "./error-text.ts";
 import { isInHandlerOf, runAsHandler } from "./handler-context.ts";
-import { decodeId, encodeId, encodeLine, jobInput } from "./job-input.ts";
+import { decodeId, encodeId, encodeLine, JOB_NAMES, JOB_OPTIONS, jobInput } from "./job-input.ts";
 import { type DeadRecord, jobRecord, type Origin } from "./job-record.ts";
+import { JobTransaction } from "./job-transaction.ts";
 import type {
   DeadLetter,
   DeadLetterOptions,
@@ -30,6 +33,7 @@ import type {
   JobOrigin,
   JobStatus,
   ListOptions,
+  QueueTransaction,
   RescheduleAtOptions,
   RescheduleOptions,
   WorkOptions,
@@ -38,16 +42,14 @@ import type {
 import { QueueLayout } from "./layout.ts";
 import { LineMap } from "./line-map.ts";
 import { type JobFilter, type JobReader, listJobs } from "./listing.ts";
-import { type FoundJob, JobLookup } from "./lookup.ts";
+import { JobLookup, type JobState } from "./lookup.ts";
 import { checkedRateLimit, type QueueRateLimit } from "./permits.ts";
 import { type JobKind, JobPolicy, RETRY_NAMES } from "./policy.ts";
 import { type DuplicateCheck, type NewJob, Producer } from "./producer.ts";
 import { STATES, stateOf } from "./states.ts";
 import { Totals } from "./totals.ts";
 
-const JOB_NAMES = { delayMs: true, runAt: true, id: true, key: true, ordered: true, metadata: true } as const;
 const QUEUE_OPTIONS = new OptionNames<WorkQueueOptions>({ ...RETRY_NAMES, rateLimit: true });
-const JOB_OPTIONS = new OptionNames<JobOptions>(JOB_NAMES);
 const ADD_OPTIONS = new OptionNames<JobOptions & WaitOptions>({ ...JOB_NAMES, ...WAIT_NAMES });
 const WORK_OPTIONS = new OptionNames<WorkOptions>({ concurrency: true, timeoutMs: true, replace: true });
 const RESCHEDULE_OPTIONS = new OptionNames<CallOptions & DueOptions>({ ...CALL_NAMES, runAt: true, delayMs: true });
@@ -151,6 +153,22 @@ export class WorkQueue<V = string, K = string> {
     return vetoed(addition, `${key}/`, { unless, error: () => this.#existsError(id, isOwn) });
   }
 
+  /** The queue inside an `stm` function or `finishWith`, whose writes commit together. */
+  in(transaction: AnyTransaction): QueueTransaction<V> {
+    return new JobTransaction<V>(
+      {
+        name: this.name,
+        records: this.#records,
+        layout: this.#layout,
+        lookup: this.#lookup,
+        producer: this.#producer,
+        encode: (value) => this.#client.encodeValue(value),
+        statusOf: (job) => this.#statusOf(job, this.#client.clock.wallMs()),
+      },
+      transaction,
+    );
+  }
+
   /**
    * Calls `handler` for jobs until the worker or the client is closed. A job is acknowledged when
    * the handler returns, and retried if it throws. The worker outlasts outages.
@@ -210,11 +228,7 @@ export class WorkQueue<V = string, K = string> {
    */
   async cancel(id: string, options?: CallOptions): Promise<boolean> {
     CALL_OPTIONS.check("cancel", options);
-    return this.#lookup.change(
-      encodeId(id),
-      ({ folder, entry }) => (folder === "active" ? undefined : this.#layout.remove(entry.key, entry.value)),
-      options,
-    );
+    return this.#lookup.change(encodeId(id), cancellation(this.#layout), options);
   }
 
   /**
@@ -265,9 +279,7 @@ export class WorkQueue<V = string, K = string> {
     const name = encodeId(id);
     const nowMs = this.#client.clock.wallMs();
     const dueAt = requiredDueTime({ delayMs, runAt }, nowMs);
-    const plan = ({ folder, entry, isAborted }: FoundJob) =>
-      folder === "ready" && !isAborted ? this.#layout.reschedule(entry.key, entry.value, dueAt, nowMs) : undefined;
-    return this.#lookup.change(name, plan, call);
+    return this.#lookup.change(name, rescheduling(this.#layout, dueAt, nowMs), call);
   }
 
   /** Counts the jobs in each state, at one revision. */
@@ -340,7 +352,7 @@ export class WorkQueue<V = string, K = string> {
     for await (const job of listJobs(this.#reader, filter, nowMs, options)) yield this.#statusOf(job, nowMs);
   }
 
-  #statusOf({ entry: { key, value }, payload, isAborted }: Omit<FoundJob, "folder">, nowMs: number): JobStatus<V> {
+  #statusOf({ entry: { key, value }, payload, isAborted }: Omit<JobState, "folder">, nowMs: number): JobStatus<V> {
     const layout = this.#layout;
     const record = jobRecord(value);
     const state = stateOf(layout, key, nowMs);
