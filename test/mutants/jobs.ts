@@ -48,4 +48,40 @@ export const JOB_MUTANTS: readonly Mutant[] = [
     breaks: "cancelKey lets no job run without its predecessors",
     edits: [{ file: `${JOBS}/cancel-line.ts`, from: "= lastFirst(layout, entries);", to: "= lastFirst(layout, entries).reverse();" }],
   },
+  {
+    name: "change-ignores-claim",
+    breaks: "a transaction that changes a job runs again if a worker has claimed the job",
+    edits: [
+      {
+        file: `${JOBS}/job-transaction.ts`,
+        from: "if (job !== undefined) this.#scope.requireRevision(job.entry.key, job.entry.modRevision);",
+        to: "",
+      },
+    ],
+  },
+  {
+    name: "running-job-is-changed",
+    breaks: "a transaction does not change the job of a live worker",
+    edits: [{ file: `${JOBS}/job-transaction.ts`, from: "if (worker !== undefined) throw", to: "if (false) throw" }],
+  },
+  {
+    name: "moved-job-keeps-payload",
+    breaks: "a handler that has lost its lease cannot acknowledge the moved job",
+    edits: [{ file: `${JOBS}/job-transaction.ts`, from: "this.#scope.put(layout.jobs + name, job.payload);", to: ";" }],
+  },
+  {
+    name: "canceled-job-keeps-line",
+    breaks: "a blocking job that a transaction cancels frees its key",
+    edits: [{ file: `${JOBS}/job-transaction.ts`, from: 'else if (one.op === "txn")', to: "else if (false)" }],
+  },
+  {
+    name: "notice-never-taken-over",
+    breaks: "onGiveUp is called again after a crash",
+    edits: [{ file: `${JOBS}/worker-session.ts`, from: "await this.#giveUps.takeOver(this.#workers, signal);", to: ";" }],
+  },
+  {
+    name: "takeover-copies-notice",
+    breaks: "the finish of onGiveUp commits once",
+    edits: [{ file: `${JOBS}/moves.ts`, from: "do: [deleteKey(orphan.key), op.put(key, value)]", to: "do: [op.put(key, value)]" }],
+  },
 ];
