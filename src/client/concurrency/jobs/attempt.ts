@@ -7,6 +7,7 @@ import { JobLostError } from "../errors.ts";
 import { untilAnswered } from "../outages.ts";
 import { runUntilCommitted, type Transaction } from "../stm.ts";
 import { ATTEMPT } from "../stm-attempt.ts";
+import { Calls } from "../stm-calls.ts";
 import type { ActiveJob } from "./layout.ts";
 import { ABORTED, type ClaimEnd, type JobPolicy } from "./policy.ts";
 import { isPostponement } from "./retry-errors.ts";
@@ -90,6 +91,8 @@ export class Attempt<V, K> {
   #resolve: ((outcome: Outcome) => void) | undefined;
   /** Settles when the last call of `finishIf` has. It never rejects. */
   #finishing: Promise<unknown> | undefined;
+  /** The calls of `finishWith`. */
+  #transactions: Calls | undefined;
   #finished = false;
   /** Set if the last call of `finishIf` did not commit. */
   #unfinished: Outcome | undefined;
@@ -179,12 +182,14 @@ export class Attempt<V, K> {
     return result;
   }
 
-  async finishWith<T>(fn: (transaction: Transaction<V, K>) => Promise<T> | T): Promise<T> {
-    const run = (transaction: Transaction<V, K>): Promise<T> | T => {
-      claimsOfRuns.set(Reflect.get(transaction, ATTEMPT), this.job);
-      return fn(transaction);
+  finishWith<T>(fn: (transaction: Transaction<V, K>) => Promise<T> | T): Promise<T> {
+    const run = (tx: Transaction<V, K>): Promise<T> | T => {
+      claimsOfRuns.set(Reflect.get(tx, ATTEMPT), this.job);
+      return fn(tx);
     };
-    return (await runUntilCommitted(this.#host.client, run, {}, (conditions, ops) => this.finishIf(conditions, ops))).value;
+    const transaction = runUntilCommitted(this.#host.client, run, {}, (conditions, ops) => this.finishIf(conditions, ops));
+    this.#transactions ??= new Calls();
+    return this.#transactions.track(transaction.then(({ value }) => value));
   }
 
   async #commit(conditions: readonly Compare<V, K>[], ops: readonly Op<V, K>[]): Promise<boolean> {
@@ -209,6 +214,8 @@ export class Attempt<V, K> {
   async #call(handler: (attempt: Attempt<V, K>) => unknown): Promise<void> {
     try {
       await handler(this);
+      // The job must not end without a transaction that the handler has not awaited.
+      if (this.#transactions !== undefined) await this.#transactions.settle();
       this.#end(SUCCEEDED);
     } catch (error) {
       this.#end(this.#outcomeOf(error));
