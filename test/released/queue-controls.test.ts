@@ -1,7 +1,7 @@
 /** The controls of a queue work beside the newest release's workers, and on its jobs. */
 import { describe, expect, it, type TestContext } from "vitest";
-import { WorkQueue } from "../../src/client/concurrency/index.ts";
-import type { createClient } from "../../src/client/index.ts";
+import { stm, WorkQueue } from "../../src/client/concurrency/index.ts";
+import { type createClient, op } from "../../src/client/index.ts";
 import { startTestEtcd } from "../../src/testing/index.ts";
 import { hang, listed, obey, quiet } from "../modules/client/job-support.ts";
 import { warningsOf } from "../modules/client/support.ts";
@@ -26,7 +26,7 @@ async function queues(context: TestContext, name: string) {
   const queue = new WorkQueue(etcd.client, name, OPTIONS);
   const reaches = (id: string, state: string | undefined) =>
     eventually(`${id} is ${state}`, async () => (await queue.get(id))?.state === state);
-  return { queue, reaches, old: new released.WorkQueue(client, name, OPTIONS), crashOld: () => client.close() };
+  return { etcd, queue, reaches, old: new released.WorkQueue(client, name, OPTIONS), crashOld: () => client.close() };
 }
 
 describe("a queue with a worker of the newest release", { timeout: 120_000 }, () => {
@@ -60,6 +60,35 @@ describe("a queue with a worker of the newest release", { timeout: 120_000 }, ()
     await using _worker = queue.work(({ id }) => ran.push(id));
     await reaches("a", "dead");
     expect(ran).toEqual([]);
+  });
+
+  it("rejects a change of that worker's job, and lets it run a replacement", async (context) => {
+    const { etcd, queue, old, reaches } = await queues(context, "changed");
+    const replace = () => stm(etcd.client, (tx) => queue.in(tx).replace("new", { id: "a", ...ordered }));
+    await old.add("old", { id: "a", ...ordered });
+    const ran: string[] = [];
+    await using _worker = old.work((job) => (ran.push(job.value) === 1 ? obey(job) : undefined));
+    await eventually("the job runs", () => ran.length === 1);
+    await expect(replace()).rejects.toMatchObject({ reason: "job-running" });
+    await queue.abort("a");
+    await reaches("a", "dead");
+    await replace();
+    await reaches("a", undefined);
+    expect(ran).toEqual(["old", "new"]);
+  });
+
+  it("keeps a pending onGiveUp through a rollback", async (context) => {
+    const { etcd, queue, old, reaches } = await queues(context, "notices");
+    await queue.add("", { id: "a" });
+    const interrupted = new WorkQueue(etcd.client, "notices", { ...OPTIONS, onGiveUp: hang }).work(() => Promise.reject(new Error("no")));
+    await reaches("a", "dead");
+    await interrupted.close({ graceMs: 0 });
+    expect([await old.counts(), await old.retry("a")]).toMatchObject([{ dead: 1, active: 0, waiting: 0 }, true]);
+    await using _old = old.work(() => undefined);
+    await reaches("a", undefined);
+    const upgraded = new WorkQueue(etcd.client, "notices", { ...OPTIONS, onGiveUp: ({ id, finish }) => finish(op.put("released", id)) });
+    await using _new = upgraded.work(() => undefined);
+    await eventually("onGiveUp has committed", async () => (await etcd.client.get("released"))?.value === "a");
   });
 
   it("obeys that release's abort and pause", async (context) => {

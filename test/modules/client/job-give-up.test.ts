@@ -1,8 +1,14 @@
 /** `onGiveUp` is called at least once, and its `finish` commits at most once. */
 import { describe, expect, it, vi } from "vitest";
 import { ownedAs } from "../../../src/base/undo-rule.ts";
-import { type GiveUpContext, NonRetryableError, schedule, WorkQueue } from "../../../src/client/concurrency/index.ts";
-import { type EtcdClient, op } from "../../../src/client/index.ts";
+import {
+  type GiveUpContext,
+  NonRetryableError,
+  schedule,
+  WorkQueue,
+  type WorkQueueOptions,
+} from "../../../src/client/concurrency/index.ts";
+import { type EtcdClient, json, op } from "../../../src/client/index.ts";
 import { startTestEtcd } from "../../../src/testing/index.ts";
 import { eventually } from "../../support/waiting.ts";
 import { hang, obey, quiet, simulated } from "./job-support.ts";
@@ -119,6 +125,24 @@ it("drops a call that has crashed eleven processes", () =>
     await run.sleep(4000);
     expect(await stateOf(client)).toEqual({ releases: 0, notices: 0 });
     expect(warned.mock.calls.map(([text]) => text)).toEqual([expect.stringContaining("was interrupted 11 times")]);
+  }));
+
+it("lets onGiveUp read and discard the dead job, with the client's codec", () =>
+  simulated(async (run) => {
+    const client = run.client().withValues(json<{ seat: number }>());
+    const untyped: WorkQueueOptions = OPTIONS;
+    const queue = new WorkQueue(client, "q", untyped);
+    await queue.add({ seat: 7 }, { id: "a" });
+    new WorkQueue(client, "q", {
+      ...OPTIONS,
+      onGiveUp: ({ id, finishWith }) =>
+        finishWith(async (tx) => {
+          tx.put("free", (await queue.in(tx).get(id))?.value ?? { seat: 0 });
+          await queue.in(tx).cancel(id);
+        }),
+    }).work(decline);
+    await run.sleep(500);
+    expect([(await client.get("free"))?.value, await queue.get("a")]).toEqual([{ seat: 7 }, undefined]);
   }));
 
 it("leaves notices out of a restore, so that no finish commits twice", () => {

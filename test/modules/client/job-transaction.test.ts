@@ -198,6 +198,17 @@ it("stores values with the queue's codec", () =>
     expect([job.id, job.value]).toEqual(["a/b", { to: "jane" }]);
   }));
 
+it("commits nothing if a call is not awaited", () =>
+  simulated(async (run) => {
+    const { client, queue } = setUp(run);
+    const moved = stm(client, (tx) => {
+      tx.put("booking", "moved");
+      void queue.in(tx).replace("", { id: "a" });
+    });
+    await expect(moved).rejects.toMatchObject({ reason: "invalid-use" });
+    expect([await client.get("booking"), await queue.get("a")]).toEqual([undefined, undefined]);
+  }));
+
 it("rejects bad input", () =>
   simulated(async (run) => {
     const { client, queue, change } = setUp(run);
