@@ -12,7 +12,7 @@ const ROOT = fileURLToPath(new URL("../..", import.meta.url));
 /** How many rows each part has; they are numbered from 1. */
 const COUNTS = {
   ...{ BR: 28, BM: 13, BW: 23, BS: 10, BV: 12, BT: 11, BL: 10, BA: 12, BG: 10, BH: 2 },
-  ...{ K: 12, W: 12, L: 11, X: 6, C: 9, I: 20, J: 11, E: 8 },
+  ...{ K: 12, W: 12, L: 11, X: 8, C: 9, I: 20, J: 11, E: 8 },
 } as const;
 const FAULTS = 25;
 

@@ -153,11 +153,11 @@ it("keeps the place of an ordered job whose value changes, and finds a generated
 
 it.each(["serializable-snapshot", "serializable", "repeatable-reads"] as const)("with %s, notices a claim before the commit", (isolation) =>
   simulated(async (run) => {
-    const { client, queue } = setUp(run);
+    const { client, queue, queueOn } = setUp(run);
     await queue.add("old", { id: "a" });
     const late = async (jobs: QueueTransaction): Promise<void> => {
       await jobs.setValue("a", "new");
-      queue.work(hang);
+      queueOn(run.client()).work(hang);
       await run.sleep(200);
     };
     await expect(stm(client, (tx) => late(queue.in(tx)), { isolation })).rejects.toMatchObject({ reason: "job-running" });
