@@ -45,6 +45,7 @@ export {
   IndexNotReadyError,
   JobExistsError,
   JobLostError,
+  JobRunningError,
   LockLostError,
   QueueFullError,
   RecordExistsError,
@@ -63,13 +64,14 @@ export type {
   JobOrigin,
   JobStatus,
   ListOptions,
+  QueueTransaction,
   RescheduleAtOptions,
   RescheduleOptions,
   WorkOptions,
   WorkQueueOptions,
 } from "./jobs/job-types.ts";
 export type { QueueRateLimit } from "./jobs/permits.ts";
-export type { FailedAttempt, GivenUpJob, RetryOptions } from "./jobs/policy.ts";
+export type { FailedAttempt, GivenUpJob, GiveUpContext, RetryOptions } from "./jobs/policy.ts";
 export { NonRetryableError, RetryAfterError, type RetryAfterOptions } from "./jobs/retry-errors.ts";
 export { WorkQueue } from "./jobs/work-queue.ts";
 export type { HeldLock, LockContext, Mutex } from "./mutex.ts";

@@ -6,6 +6,7 @@ import { type Compare, compare, type Op, op } from "../../txn.ts";
 import { JobLostError } from "../errors.ts";
 import { untilAnswered } from "../outages.ts";
 import { runUntilCommitted, type Transaction } from "../stm.ts";
+import { ATTEMPT } from "../stm-attempt.ts";
 import { Calls } from "../stm-calls.ts";
 import type { ActiveJob } from "./layout.ts";
 import { ABORTED, type ClaimEnd, type JobPolicy } from "./policy.ts";
@@ -43,10 +44,13 @@ export interface AttemptContext<V = string, K = string> {
   readonly finishWith: <T>(fn: (transaction: Transaction<V, K>) => Promise<T> | T) => Promise<T>;
 }
 
+/** What an attempt needs of a policy. A call of `onGiveUp` has its own. */
+export type AttemptPolicy = Pick<JobPolicy, "layout" | "report" | "succeeded" | "finished" | "failed" | "aborted" | "interrupted">;
+
 /** The worker that an attempt runs in. */
 export interface AttemptHost<V, K> {
   readonly client: EtcdClient<V, K>;
-  readonly policy: JobPolicy;
+  readonly policy: AttemptPolicy;
   readonly workerKey: string;
   /** Aborted when the worker stops sending requests. */
   readonly stopped: AbortSignal;
@@ -66,6 +70,12 @@ type Outcome = { readonly kind: "succeeded" | "interrupted" | "aborted" } | { re
 const LINGER = { timeouts: 10, minMs: 60_000 } as const;
 const SUCCEEDED: Outcome = { kind: "succeeded" };
 const INTERRUPTED: Outcome = { kind: "interrupted" };
+const claimsOfRuns = new WeakMap<object, ActiveJob>();
+
+/** The claim that ends with the commit of this run of an `stm` function, if it is in `finishWith`. */
+export function claimFinishedBy(run: object): ActiveJob | undefined {
+  return claimsOfRuns.get(run);
+}
 
 export class Attempt<V, K> {
   readonly job: ActiveJob;
@@ -173,7 +183,11 @@ export class Attempt<V, K> {
   }
 
   finishWith<T>(fn: (transaction: Transaction<V, K>) => Promise<T> | T): Promise<T> {
-    const transaction = runUntilCommitted(this.#host.client, fn, {}, (conditions, ops) => this.finishIf(conditions, ops));
+    const run = (tx: Transaction<V, K>): Promise<T> | T => {
+      claimsOfRuns.set(Reflect.get(tx, ATTEMPT), this.job);
+      return fn(tx);
+    };
+    const transaction = runUntilCommitted(this.#host.client, run, {}, (conditions, ops) => this.finishIf(conditions, ops));
     this.#transactions ??= new Calls();
     return this.#transactions.track(transaction.then(({ value }) => value));
   }
