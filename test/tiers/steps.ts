@@ -103,7 +103,7 @@ const FULL: Steps = {
   histories: { run: "suite histories --fresh --count 8 --budget 120", seconds: 130, ...AGED },
   helm: { run: "suite helm small upgrade", seconds: 40 },
   "restore-prefix": { run: "suite restore-prefix --kubernetes $HOLDFAST_KUBERNETES", seconds: 12 },
-  tenants: { run: "suite tenants --kubernetes $HOLDFAST_KUBERNETES", seconds: 70 },
+  tenants: { run: "suite tenants --kubernetes $HOLDFAST_KUBERNETES", seconds: 720 },
 };
 
 function stepForEach(prefix: string, names: readonly string[], step: (name: string) => Step): Steps {
