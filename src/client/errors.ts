@@ -111,6 +111,12 @@ export class UnavailableError extends ClientError {
   }
 }
 
+/**
+ * Inside the HTTP transport: the request failed with `cause` before any of it was written.
+ * @internal
+ */
+export class UnsentError extends Error {}
+
 /** The error for an aborted signal, with the signal's reason as its `cause`. */
 export function canceledError(signal: { readonly reason?: unknown }): EtcdError {
   const reason: unknown = signal.reason;

@@ -8,7 +8,7 @@ import * as api from "../api/index.ts";
 import { addAbortListener, removeAbortListener } from "../base/async/abort-listeners.ts";
 import { copyBytes, utf8Bytes } from "../base/bytes/bytes.ts";
 import { EtcdError } from "../base/errors.ts";
-import { BadAnswerError, canceledError, errorOfAnswer, InvalidUseError, UnavailableError } from "./errors.ts";
+import { BadAnswerError, canceledError, errorOfAnswer, InvalidUseError, UnavailableError, UnsentError } from "./errors.ts";
 import { lines } from "./lines.ts";
 import { type ClosableFetch, nodeFetch } from "./node-fetch.ts";
 import { OptionNames } from "./option-names.ts";
@@ -197,12 +197,14 @@ class HttpChannel implements Channel {
     if (response.status !== 200) throw errorOfBody(response.status, new Uint8Array(0));
   }
 
-  #broken(error: unknown, signal: AbortSignal): EtcdError {
+  #broken(failure: unknown, signal: AbortSignal): EtcdError {
+    const isUnsent = failure instanceof UnsentError;
+    const error = isUnsent ? failure.cause : failure;
     if (EtcdError.is(error)) return error;
     if (signal.aborted) return canceledError(signal);
     const refused = certificateErrorOf(this.endpoint, error) ?? certificateErrorOf(this.endpoint, field(error, "cause"));
     if (refused !== undefined) return refused;
-    const requestSent = !wasNeverSent(error);
+    const requestSent = !isUnsent && !reportsNoConnection(error);
     const message = `${this.endpoint} cannot be reached: ${describe(error)}`;
     return new UnavailableError({ endpoint: this.endpoint, requestSent, message }, { cause: error });
   }
@@ -336,10 +338,7 @@ function field(object: unknown, name: string): unknown {
   return typeof object === "object" && object !== null ? (object as Readonly<Record<string, unknown>>)[name] : undefined;
 }
 
-/**
- * Error codes for a connection that was never established, so no request was sent. Runtimes other
- * than Node may not report these.
- */
+/** The codes with which the `fetch` of Node or Bun reports that it could not connect. */
 const NO_CONNECTION: ReadonlySet<unknown> = new Set([
   "ECONNREFUSED",
   "ENOTFOUND",
@@ -347,12 +346,14 @@ const NO_CONNECTION: ReadonlySet<unknown> = new Set([
   "EHOSTUNREACH",
   "ENETUNREACH",
   "EADDRNOTAVAIL",
-  "CONNECT_TIMEOUT",
   "UND_ERR_CONNECT_TIMEOUT",
   "ConnectionRefused",
 ]);
 
-function wasNeverSent(error: unknown): boolean {
+/** A standard `fetch` hides its socket, so only its error can show that nothing was sent. */
+function reportsNoConnection(error: unknown): boolean {
+  // Deno's errors have no code. This is its text for the lookup, TCP and the TLS handshake.
+  if (describe(error).includes("client error (Connect)")) return true;
   const causes = [error, field(error, "cause"), ...((field(field(error, "cause"), "errors") as unknown[] | undefined) ?? [])];
   // An established connection can also fail with EHOSTUNREACH.
   return causes.some((cause) => NO_CONNECTION.has(field(cause, "code")) && !/^(read|write)$/.test(String(field(cause, "syscall"))));

@@ -12,6 +12,7 @@ import { concatBytes } from "../base/bytes/bytes.ts";
 import { parseHostUrl } from "../base/net/host-url.ts";
 import { builtin } from "../base/system/builtin.ts";
 import { portableClock, unfakedTimer } from "./clock.ts";
+import { UnsentError } from "./errors.ts";
 import type { ByteReader, Fetch } from "./http.ts";
 import type { ClientTls } from "./tls.ts";
 
@@ -50,9 +51,10 @@ const TCP_KEEP_ALIVE_MS = 15_000;
 const CONNECT_MS = 10_000;
 /**
  * An unused connection is closed after `timeout`, before a server or a load balancer drops it.
- * Otherwise, each dead connection in the pool would fail one call.
+ * Otherwise, each dead connection in the pool would fail one call. The pool is therefore no larger
+ * than the last burst of calls. With Node's limit of 256, every larger burst would connect again.
  */
-const POOL = { keepAlive: true, timeout: 4000 };
+const POOL = { keepAlive: true, timeout: 4000, maxFreeSockets: Number.POSITIVE_INFINITY };
 
 export interface ClosableFetch {
   readonly fetch: Fetch;
@@ -92,12 +94,17 @@ export function nodeFetch(endpoint: string, tls: ClientTls | undefined): Closabl
           });
         },
       );
-      request.on("error", reject);
+      let isSent = false;
+      request.on("error", (cause) => reject(isSent ? cause : new UnsentError(String(cause), { cause })));
       // Deno reports no error for an aborted request.
       addAbortListener(signal, () => reject(signal.reason));
-      request.on("socket", (socket) => limitConnecting(request, socket));
+      request.on("socket", (socket) =>
+        whenConnected(request, socket, () => {
+          isSent = true;
+          request.end(body);
+        }),
+      );
       request.setSocketKeepAlive(true, TCP_KEEP_ALIVE_MS);
-      request.end(body);
     });
   };
   const close = (): void => {
@@ -120,13 +127,16 @@ function denoFetch(): ClosableFetch | undefined {
   return client && { fetch: send, close: () => client.close() };
 }
 
-function limitConnecting(request: Outgoing, socket: Socket): void {
-  if (!socket.connecting) return;
-  const timer = unfakedTimer(portableClock, CONNECT_MS, () =>
-    request.destroy(Object.assign(new Error(`no connection after ${CONNECT_MS} ms`), { code: "CONNECT_TIMEOUT" })),
-  );
+/** Calls `send` after the TLS handshake, if there is one. Fails the request if that takes too long. */
+function whenConnected(request: Outgoing, socket: Socket, send: () => void): void {
+  if (!socket.connecting) {
+    send();
+    return;
+  }
+  const timer = unfakedTimer(portableClock, CONNECT_MS, () => request.destroy(new Error(`no connection after ${CONNECT_MS} ms`)));
   const cancel = (): void => timer.cancel();
-  socket.once(socket.encrypted === true ? "secureConnect" : "connect", cancel).once("close", cancel);
+  const connected = socket.encrypted === true ? "secureConnect" : "connect";
+  socket.once(connected, cancel).once(connected, send).once("close", cancel);
 }
 
 async function secureAgent(https: Http, tls: ClientTls): Promise<Agent> {

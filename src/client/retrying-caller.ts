@@ -12,6 +12,7 @@
  */
 
 import { type MethodDescriptor, rpcError } from "../api/index.ts";
+import { backoffMs } from "../base/async/backoff.ts";
 import type { Clock } from "../base/clock.ts";
 import { EtcdError, GrpcCode } from "../base/errors.ts";
 import { rethrowWithCallerStack } from "./caller-stack.ts";
@@ -53,6 +54,11 @@ export interface CallerOptions {
 
 const ATTEMPT_MS = 5000;
 const RETRY_WINDOW_MS = 15_000;
+/**
+ * The retries after `auth-old-revision`, whose pauses add up to 7 s. They outlast a script that adds
+ * users, and still end if the cause is an outdated token in the transport's `headers`.
+ */
+const OLD_REVISION = { retries: 20, firstMs: 5, maxMs: 500 };
 const PLAIN: CallContext = {};
 
 export type Kind = "read" | "write";
@@ -229,6 +235,15 @@ export class Caller {
     return true;
   }
 
+  /**
+   * Whether a user or role changed after the member had identified the caller. Members check that
+   * before they apply a write, so it had no effect. A forwarded token may stay outdated, and only
+   * its owner can replace it.
+   */
+  #lostToAuthChange(error: unknown): boolean {
+    return this.#token === undefined && EtcdError.is(error) && error.reason === "auth-old-revision";
+  }
+
   #deadline(options: CallOptions | undefined, signal: AbortSignal | undefined): Deadline {
     const standard = this.#local ? 0 : this.#timeoutMs;
     return new Deadline(this.clock, options?.timeoutMs ?? standard, signal, this.closing);
@@ -248,6 +263,7 @@ export class Caller {
     // If there is a deadline, only it ends the retries, so a timeout always gives the same error.
     const retryUntilMs = deadline.leftMs === undefined ? clock.monotonicMs() + this.#retryWindowMs : Number.POSITIVE_INFINITY;
     let tokensRefused = 0;
+    let oldRevisions = 0;
     let tried = false;
     let lastFailure: unknown;
     try {
@@ -290,6 +306,11 @@ export class Caller {
         if (this.tokenRefused(failure, context.token)) {
           tokensRefused += 1;
           if (tokensRefused <= 2) continue;
+        }
+        if (options?.retry !== "never" && this.#lostToAuthChange(failure) && oldRevisions < OLD_REVISION.retries) {
+          await deadline.pause(backoffMs(oldRevisions, OLD_REVISION.firstMs, OLD_REVISION.maxMs));
+          oldRevisions += 1;
+          continue;
         }
         if (error === undefined && isCertificateRefused(failure)) {
           if (this.endpoints.distrust(channel) && options?.retry !== "never") continue;

@@ -27,12 +27,16 @@ export class CertificateError extends ClientError {
 const NOT_TRUSTED = /^(CERT_|UNABLE_TO_|SELF_SIGNED_CERT|DEPTH_ZERO_SELF_SIGNED|INVALID_(CA|PURPOSE)$|ERR_TLS_CERT_ALTNAME_INVALID$)/;
 /** TLS alerts with which a server rejects a client certificate. */
 const REFUSED = /^ERR_SSL_\w+_ALERT_(BAD_CERTIFICATE|CERTIFICATE_\w+|UNKNOWN_CA|UNSUPPORTED_CERTIFICATE|ACCESS_DENIED)$/;
+/** The same two in the messages of Deno's `fetch`, whose errors have no code. */
+const DENO_NOT_TRUSTED = /\(Connect\): invalid peer certificate/;
+const DENO_REFUSED = /received fatal alert: (\w*Certificate|UnknownCA|AccessDenied)/;
 
 /** Returns a `CertificateError` if a certificate caused the connection failure. */
 export function certificateErrorOf(endpoint: string, failure: unknown): CertificateError | undefined {
   const { code, message } = (failure ?? {}) as { code?: unknown; message?: unknown };
-  if (typeof code !== "string") return undefined;
-  const refusedBy = NOT_TRUSTED.test(code) ? "client" : REFUSED.test(code) ? "server" : undefined;
+  const matches = (codes: RegExp, messages: RegExp): boolean =>
+    typeof code === "string" ? codes.test(code) : messages.test(String(message));
+  const refusedBy = matches(NOT_TRUSTED, DENO_NOT_TRUSTED) ? "client" : matches(REFUSED, DENO_REFUSED) ? "server" : undefined;
   return refusedBy === undefined ? undefined : new CertificateError(endpoint, refusedBy, String(message ?? code), { cause: failure });
 }
 
