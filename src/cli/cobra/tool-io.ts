@@ -1,12 +1,9 @@
 /** A tool's interface to its process. It is injected so that tests need no real process. */
 
-import { spawn } from "node:child_process";
-import { addAbortListener, once } from "node:events";
-import { constants } from "node:os";
 import { createInterface } from "node:readline";
 import { isatty } from "node:tty";
 import { ExitError } from "./command.ts";
-import { terminate } from "./terminate.ts";
+import { runProgram } from "./run-program.ts";
 import { processOutput, type ToolOutput } from "./tool-output.ts";
 
 export type StopSignal = "SIGINT" | "SIGTERM";
@@ -24,7 +21,8 @@ export interface ToolIo extends ToolOutput {
   onSignal(handler: (signal: StopSignal) => void): () => void;
   /**
    * Runs a program with inherited streams and these extra variables. Resolves with its exit status,
-   * and rejects if it cannot start. An abort of `signal` terminates it.
+   * and rejects if it cannot start. With `signal`, the program and its descendants are terminated by
+   * an abort, and by whatever would end this process. `variables` must then be unique to this run.
    */
   runProgram(words: readonly string[], variables: Readonly<Record<string, string>>, signal?: AbortSignal): Promise<number>;
 }
@@ -59,19 +57,7 @@ export function processIo(): ToolIo {
         for (const off of handlers) off();
       };
     },
-    async runProgram([program = "", ...args], variables, signal) {
-      const child = spawn(program, args, { stdio: "inherit", env: { ...process.env, ...variables } });
-      let terminating: Promise<void> | undefined;
-      using _listener =
-        signal &&
-        addAbortListener(signal, () => {
-          terminating = terminate(child);
-        });
-      const [status, cause] = (await once(child, "exit")) as [number, null] | [null, NodeJS.Signals];
-      await terminating;
-      // As in a shell, death by a signal is 128 plus its number.
-      return status ?? 128 + constants.signals[cause];
-    },
+    runProgram,
   };
 }
 

@@ -131,7 +131,7 @@ async function holdUntilSignal({ ctl, signal }: Run, { session, held, response }
   await session.end();
 }
 
-/** Unlike in etcdctl, the program is terminated when the lock is lost. */
+/** Unlike in etcdctl, the program is terminated when the lock is lost or the tool is stopped. */
 async function holdForProgram({ client, ctl: { io } }: Run, holder: Holder, program: readonly string[]): Promise<void> {
   const { session, held, response } = holder;
   const onLost = (): void => logLine(io, "warn", "session expired; terminating the command", { key: held.key });

@@ -2,18 +2,19 @@
  * The client tool as users have it, from the packed package: commands that run until somebody stops
  * them, and what the system sees of them.
  */
-import { mkdtempSync, readdirSync, readFileSync, rmSync, statSync } from "node:fs";
+import { mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
-import { join } from "node:path";
-import { afterAll, beforeAll, describe, expect, it } from "vitest";
+import { basename, join } from "node:path";
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from "vitest";
 import * as api from "../../../../src/api/index.ts";
 import { SERVER_VERSION, STORAGE_VERSION } from "../../../../src/api/versions.ts";
 import { utf8Bytes, utf8Text } from "../../../../src/base/bytes/bytes.ts";
 import { silentLogger } from "../../../../src/base/logger.ts";
+import { shellWord } from "../../../../src/base/text/shell-word.ts";
 import { type EtcdServer, startEtcd } from "../../../../src/embed/start-etcd.ts";
 import { freePorts } from "../../../support/free-ports.ts";
 import { PackedPackage } from "../../../support/packed.ts";
-import type { Program } from "../../../support/program.ts";
+import { Program } from "../../../support/program.ts";
 import { eventually } from "../../../support/waiting.ts";
 
 const TEST_MS = 120_000;
@@ -189,6 +190,70 @@ describe("the packed tool", () => {
     },
     TEST_MS,
   );
+
+  /** Its cleanup lasts until the file `$0` exists. */
+  const CAREFUL = `trap 'echo term; until [ -e "$0" ]; do sleep 0.02; done; exit 3' TERM; echo started; for i in $(seq 300); do sleep 0.1; done`;
+
+  it.each(["SIGTERM", "SIGINT", "SIGHUP", "SIGQUIT"] as const)("on %s, ends its command before it releases the lock", async (signal) => {
+    const done = join(tmpdir(), `${basename(directory)}-${signal}`);
+    onTestFinished(() => rmSync(done, { force: true }));
+    const holder = ctl("lock", signal, "--", "sh", "-c", CAREFUL, done);
+    await holder.says(/started\n/);
+    holder.signal(signal);
+    await holder.says(/term\n/);
+    holder.signal(signal);
+    expect(await keysOf(server, `${signal}/`)).toHaveLength(1);
+    writeFileSync(done, "");
+    expect(await holder.ended).toEqual({ code: 3, signal: null });
+    expect(await keysOf(server, `${signal}/`)).toEqual([]);
+  });
+
+  /** The orphan shares the tool's output, so `ended` waits for it. */
+  const ORPHAN = `( (echo started $$; for i in $(seq 100); do sleep 0.1; done; echo survived) & ); exec sleep 30`;
+
+  it.each<[string, (holder: Program) => unknown]>([
+    ["the lock is lost", () => server.client.delete("orphan/", { prefix: true })],
+    ["the tool is stopped", (holder) => holder.signal("SIGTERM")],
+    ["the command is killed", (holder) => process.kill(Number(holder.stdout.split(" ")[1]), "SIGKILL")],
+  ])("ends an orphaned grandchild when %s", async (_, end) => {
+    const holder = ctl("lock", "orphan", "--", "sh", "-c", ORPHAN);
+    await holder.says(/started \d+\n/);
+    await end(holder);
+    await holder.ended;
+    expect(holder.stdout).not.toContain("survived");
+  });
+
+  it("leaves the daemon that a successful command has started", async () => {
+    const daemon = "(while kill -0 $PPID 2>/dev/null; do sleep 0.05; done; echo survived) &";
+    const holder = ctl("lock", "daemon", "--", "sh", "-c", daemon);
+    expect([(await holder.ended).code, holder.stdout]).toEqual([0, "survived\n"]);
+  });
+
+  const lockLine = (name: string, script: string): string =>
+    [process.execPath, packed.commands.holdfastctl ?? "", "--endpoints", endpoint, "lock", name, "--", "sh", "-c", script]
+      .map(shellWord)
+      .join(" ");
+
+  it("ends its command when it exits because its log cannot be written", async () => {
+    const script = 'trap "" TERM; echo started; for i in $(seq 100); do sleep 0.1; done; echo survived';
+    const holder = new Program(["sh", "-c", `${lockLine("mute", script)} 2>/dev/full`]);
+    await holder.says(/started\n/);
+    await server.client.delete("mute/", { prefix: true });
+    expect([(await holder.ended).code, holder.stdout]).toEqual([1, "started\n"]);
+  });
+
+  it("leaves the terminal and Ctrl-C to its command", async () => {
+    const script = 'trap "echo interrupted" INT; echo started; until read -r line; do :; done; echo "read $line"';
+    const line = `exec ${lockLine("terminal", script)}`;
+    const terminal = new Program(["script", "--quiet", "--return", "--command", line, "/dev/null"], { interactive: true });
+    onTestFinished(() => terminal.kill());
+    await terminal.says(/started/);
+    terminal.type("\u0003");
+    await terminal.says(/interrupted/);
+    expect(await keysOf(server, "terminal/")).toHaveLength(1);
+    terminal.type("on\n");
+    expect(await terminal.succeeds()).toContain("read on");
+  });
 
   it("releases the lock if its command cannot start", async () => {
     const holder = ctl("lock", "missing", "nonesuch");
