@@ -85,6 +85,7 @@ const FROM_CI = [
   "test/modules/embed/client.test.ts",
   "test/modules/embed/discovery.test.ts",
   "test/modules/embed/fastify.test.ts",
+  "test/modules/embed/finishing-jobs.test.ts",
   "test/modules/embed/graceful-stop.test.ts",
   "test/modules/embed/installation.test.ts",
   "test/modules/embed/join-cluster.test.ts",

@@ -12,11 +12,12 @@ import type { Peers } from "../../server/member/peers.ts";
 import type { Writes } from "../../server/services/writes.ts";
 import { Admissions, REMOVED_BY_AUTOPILOT, type Steering } from "../joining/leader/admissions.ts";
 import { describe, type Observation, type Policy, type Step } from "../joining/leader/observation.ts";
-import { whyNeeded, whyUnsettled } from "../joining/leader/votes.ts";
+import { endsQuorumAfterAnother, whyNeeded, whyUnsettled } from "../joining/leader/votes.ts";
 import type { JoinLoop } from "../joining/member/join-loop.ts";
 import { type Decision, type JoinRequest, MAX_VOTERS_DEFAULT, MEMBERS_MAX, MOVE_TO_TLS } from "../joining/protocol.ts";
 import { Cooldowns } from "./cooldowns.ts";
 import { decide, hasReplicas } from "./decide.ts";
+import type { FinishingJobs } from "./finishing-jobs.ts";
 import { assertSafeConsent, assertSafeStep } from "./invariants.ts";
 import { LeaderView } from "./leader-view.ts";
 import type { ProbeParts } from "./probe.ts";
@@ -43,6 +44,7 @@ export class Autopilot implements Steering {
   readonly #joinLoop: JoinLoop;
   readonly #policy: Policy;
   readonly #cooldowns: Cooldowns;
+  readonly #jobs: FinishingJobs | undefined;
   #view: LeaderView | undefined;
   #lastLeader: MemberId = NO_MEMBER;
   #acting = false;
@@ -52,11 +54,12 @@ export class Autopilot implements Steering {
   #unconfirmedIndex: LogIndex = 0;
   #hurriedMs = Number.NEGATIVE_INFINITY;
 
-  constructor(member: AutopilotParts, joinLoop: JoinLoop) {
+  constructor(member: AutopilotParts, joinLoop: JoinLoop, jobs: FinishingJobs | undefined) {
     const { config } = member;
     const { replica } = joinLoop.client;
     this.#joinLoop = joinLoop;
     this.#member = member;
+    this.#jobs = jobs;
     this.#policy = {
       autopilot: config.autopilot === true,
       deadAfterMs: config.autopilotDeadAfterMs ?? DEAD_AFTER_MS_DEFAULT,
@@ -115,6 +118,8 @@ export class Autopilot implements Steering {
     if (closing === undefined) return { outcome: "wait", reason: "this member has not responded to the leader" };
     const reason = closing.mayStop ? undefined : whyNeeded(member, observation, this.#policy);
     if (reason !== undefined) return { outcome: "wait", reason };
+    if (!closing.mayStop && endsQuorumAfterAnother(member, observation) && this.#jobs?.holdsBack(closing.sinceMs) === true)
+      return { outcome: "wait", reason: "the jobs of another replica may need this member's vote" };
     if (!closing.mayStop && !this.#holds(() => assertSafeConsent(member, observation)))
       return { outcome: "wait", reason: "the leader has failed" };
     closing.mayStop = true;

@@ -1,6 +1,7 @@
 /** Attaches autopilot and the join protocol to a member. */
 import { utf8Bytes } from "../../base/bytes/bytes.ts";
 import type { ClusterManager } from "../../server/member/add-ons.contract.ts";
+import type { ServiceCore } from "../../server/services/core.ts";
 import type { AddOns, ServingMember } from "../../server/wiring/add-ons.ts";
 import { applicantAt } from "../joining/applicant/applicant.ts";
 import { JoinClient } from "../joining/join-client.ts";
@@ -10,6 +11,7 @@ import { type JoinNetwork, type JoinRequest, type JoinResponse, type ReplicaConf
 import type { Recovery, ReplicaSite } from "../joining/recovery.contract.ts";
 import { ReplicaFile } from "../joining/replica-record.ts";
 import { Autopilot } from "./autopilot.ts";
+import { FinishingJobs } from "./finishing-jobs.ts";
 import { reportOf } from "./probe.ts";
 
 export interface JoiningOptions {
@@ -18,6 +20,8 @@ export interface JoiningOptions {
   /** Present exactly if `ServerConfig.isReplica` is set. */
   readonly replica: ReplicaConfig | undefined;
   readonly createRecovery?: ((site: ReplicaSite) => Recovery) | undefined;
+  /** Present if the replicas are embedded in a program, which closes its workers before its member. */
+  readonly hasActiveJobs?: ((core: ServiceCore) => Promise<boolean>) | undefined;
 }
 
 export function autopilotAndJoining(options: JoiningOptions): Pick<AddOns, "createJoining"> {
@@ -36,13 +40,13 @@ export function autopilotAndJoining(options: JoiningOptions): Pick<AddOns, "crea
           }
           return applicantAt({ ...site, deps, joinClient: client, file: locked?.file, recovery });
         },
-        manage: (member) => managerOf(member, { client, file: locked?.file, recovery }),
+        manage: (member) => managerOf(member, { client, file: locked?.file, recovery }, options),
       };
     },
   };
 }
 
-function managerOf(member: ServingMember, options: JoinLoopOptions): ClusterManager {
+function managerOf(member: ServingMember, options: JoinLoopOptions, { hasActiveJobs }: JoiningOptions): ClusterManager {
   const { client, file, recovery } = options;
   const { config } = member;
   const { replica } = client;
@@ -51,7 +55,8 @@ function managerOf(member: ServingMember, options: JoinLoopOptions): ClusterMana
   // The leader may run autopilot although this member does not.
   if (config.autopilot !== true && replica === undefined) return { onProbe: () => probed() };
   const loop: JoinLoop = new JoinLoop(member, options, () => autopilot.admissions);
-  const autopilot = new Autopilot(member, loop);
+  const jobs = hasActiveJobs && new FinishingJobs(member.deps, () => hasActiveJobs(member.requests.core));
+  const autopilot = new Autopilot(member, loop, jobs);
   const isSuperseded = (): boolean => loop.recovery?.isSuperseded === true;
   const respond = (request: JoinRequest): JoinResponse =>
     isSuperseded() ? autopilot.admissions.respondAsSuperseded(request) : autopilot.admissions.respond(request);

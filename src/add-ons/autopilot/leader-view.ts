@@ -70,7 +70,7 @@ export class LeaderView {
    * Notes a request to stop. Setting `mayStop` in the result is the leader's consent. Undefined until
    * the member's own report confirms the request, which a copy of the member could have sent.
    */
-  closing(id: MemberId, instance: string): { mayStop: boolean } | undefined {
+  closing(id: MemberId, instance: string): { readonly sinceMs: number; mayStop: boolean } | undefined {
     const result = this.#resultOf(id);
     if (typeof result !== "object" || result.replica?.instance !== instance || result.replica.intent === undefined) return undefined;
     const sinceMs = this.#member.deps.clock.monotonicMs();

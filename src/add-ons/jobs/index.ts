@@ -1,5 +1,6 @@
 /** What a member knows of work queues and schedules: it limits new jobs, and counts them. */
-import type { AddOns, Server } from "../../server/index.ts";
+import type { AddOns } from "../../server/index.ts";
+import type { ServiceCore } from "../../server/services/core.ts";
 import { JobAdmission } from "./admission.ts";
 import { JobCensus } from "./census.ts";
 
@@ -7,9 +8,16 @@ export { countsOf, type JobCensus, type JobFolder } from "./census.ts";
 
 export const jobAdmission: Pick<AddOns, "createAdmission"> = { createAdmission: (space) => new JobAdmission(space) };
 
-const censuses = new WeakMap<Server, JobCensus>();
+const COUNT_MS = 1000;
 
-/** The metrics and the console share it, because it scans all keys. */
-export function censusOf(server: Server): JobCensus {
-  return censuses.getOrInsertComputed(server, () => new JobCensus(server.serviceCore));
+const censuses = new WeakMap<ServiceCore, JobCensus>();
+
+/** A member has only one, because it scans all keys. */
+export function censusOf(core: ServiceCore): JobCensus {
+  return censuses.getOrInsertComputed(core, () => new JobCensus(core));
+}
+
+/** Whether a queue or a schedule has a worker and an active job. */
+export async function hasActiveJobs(core: ServiceCore): Promise<boolean> {
+  return (await censusOf(core).read(COUNT_MS)).some(({ active, workers }) => active > 0 && workers > 0);
 }

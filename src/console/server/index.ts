@@ -14,7 +14,7 @@ export function consoleServiceOf(server: Server, memory?: () => ConsoleMemory | 
   let service = services.get(server);
   if (service === undefined) {
     service = import("./calls/index.ts").then(({ createConsole }) =>
-      createConsole({ member: server.serviceCore, services: server.services, jobs: censusOf(server), memory }),
+      createConsole({ member: server.serviceCore, services: server.services, jobs: censusOf(server.serviceCore), memory }),
     );
     services.set(server, service);
   }

@@ -1,7 +1,7 @@
 /** Starts the server instances of one member. All options of `Server.start` are built here. */
 
 import { autopilotAndJoining } from "../../add-ons/autopilot/index.ts";
-import { jobAdmission } from "../../add-ons/jobs/index.ts";
+import { hasActiveJobs, jobAdmission } from "../../add-ons/jobs/index.ts";
 import type { JoinNetwork } from "../../add-ons/joining/index.ts";
 import type { PreparedRecovery } from "../../add-ons/recovery/index.ts";
 import type { MemberId } from "../../base/ids.ts";
@@ -66,7 +66,12 @@ export class InstanceStarter {
         discoverCluster: discovery && (() => discoverCluster({ discovery, config, clock, logger, signal })),
         suspectsDisk,
         addOns: {
-          ...autopilotAndJoining({ network: this.#joinNetwork(), replica, createRecovery: recovery?.createRecovery }),
+          ...autopilotAndJoining({
+            network: this.#joinNetwork(),
+            replica,
+            createRecovery: recovery?.createRecovery,
+            hasActiveJobs: replica?.isStandalone === false ? hasActiveJobs : undefined,
+          }),
           ...diagnostics(processVitals),
           ...jobAdmission,
           createBackup: recovery?.createBackup,

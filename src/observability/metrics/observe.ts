@@ -185,7 +185,7 @@ export function bindMetrics(metrics: ServerMetrics, server: Server, hasClusterSe
     })),
   );
   metrics.jobs.bind(async () => {
-    const folders = await censusOf(server).read(JOB_CENSUS_MS);
+    const folders = await censusOf(server.serviceCore).read(JOB_CENSUS_MS);
     return hidesKeys() ? folders.map((folder) => ({ ...folder, name: "" })) : folders;
   });
   metrics.bind({

@@ -188,6 +188,17 @@ export function whyNeeded(member: ObservedMember, observation: Observation, poli
   return keepsVoters(observation) && member.isOverdue && !mayWait ? undefined : "no other replica is ready to take this member's vote";
 }
 
+/**
+ * Whether the member's stop takes the quorum from a replica that is not closing yet, after another
+ * voter has stopped. A rolling deploy never gets there, not even one of two replicas.
+ */
+export function endsQuorumAfterAnother(member: ObservedMember, observation: Observation): boolean {
+  const { members } = observation;
+  const afterwards = members.map((one): ObservedMember => (one === member ? { ...one, presence: "absent" } : one));
+  const isSecond = members.some((one) => !one.isLearner && !isUp(one));
+  return isSecond && !isFullStop(observation) && hasQuorum(members) && !hasQuorum(afterwards);
+}
+
 /** Why a learner should not serve yet, or undefined if the leader has no vote for it. */
 export function whyUnsettled(member: ObservedMember, observation: Observation, policy: Policy): string | undefined {
   if (!member.isReady) return "this member has not caught up with the leader yet";
