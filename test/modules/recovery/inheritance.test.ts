@@ -1,5 +1,6 @@
 /** When replicas without data start empty, restore a backup, or wait for a command. */
 import { existsSync, readdirSync, renameSync, rmSync } from "node:fs";
+import { setTimeout } from "node:timers/promises";
 import { describe, expect, it, onTestFinished, vi } from "vitest";
 import { FileBucket } from "../../../src/add-ons/continuous-backup/bucket/file-bucket.ts";
 import type { JoinConfig, Replica } from "../../../src/index.ts";
@@ -11,6 +12,7 @@ import { Deployment, LONG, read } from "../embed/deployment.ts";
 import { backupIn, crash, ephemeralIn, FAILOVER, recordIn, SECRET, setBucket, untilFailoverIs, wipe } from "./support.ts";
 
 const BY_DEFAULT = { bootstrap: undefined } as const;
+const REMOVED = { backupUrl: "none", failover: false, secret: undefined } as const;
 const ALL = [0, 1, 2];
 const OTHER_SECRET = "fedcba9876543210".repeat(4);
 
@@ -64,12 +66,30 @@ describe("a first deployment", LONG, () => {
     expect((await deployment.start(0, [0], BY_DEFAULT)).status).toBe("ready");
   });
 
+  it("prints the command before its peers respond", async () => {
+    const deployment = await Deployment.create();
+    await expect(deployment.reasonToWait(0, ALL, "have not confirmed", BY_DEFAULT)).resolves.toContain("holdfastutl init --data-dir");
+  });
+
   it("with a backup waits for init at its URL, also on one machine", async () => {
     const deployment = await Deployment.create();
     const warning = Promise.withResolvers<string>();
     const started = deployment.join({ ...backupIn(deployment), ...BY_DEFAULT }, { onWarning: (_, text) => warning.resolve(text) });
     await runPrinted(await warning.promise);
     expect((await started).server.store.revision).toBe(1);
+  });
+
+  it("does not take its own write of the record for another process's", async () => {
+    const deployment = await Deployment.create();
+    const statuses: string[] = [];
+    const { swap } = FileBucket.prototype;
+    // The member reports its status only once a second.
+    using _ = vi.spyOn(FileBucket.prototype, "swap").mockImplementation(async function (this: FileBucket, ...args) {
+      if (args[0] === "cluster-record") await setTimeout(1000);
+      return swap.apply(this, args);
+    });
+    await deployment.join(backupIn(deployment), { onStatus: (status) => statuses.push(status) });
+    expect(statuses.join()).not.toContain("another process");
   });
 
   it("does not start beside a backup, even with bootstrap: true and without its record", async () => {
@@ -96,6 +116,15 @@ describe("a replica without data", LONG, () => {
       await expect(deployment.reasonToWait(1, [1], "another service", { ...config, ...other })).resolves.toContain("--take-over");
     const heir = await deployment.start(1, [1], { ...config, secret: [OTHER_SECRET, SECRET] });
     expect([await read(heir, "seat"), heir.server.state.lastRecovery?.loss]).toEqual(["ada", "none"]);
+  });
+
+  it.for(["another URL", "none"])("does not inherit a clean stop after which the store has served with %s", async (kind) => {
+    const deployment = await Deployment.create();
+    const config = { ...ephemeralIn(deployment), ...FAILOVER };
+    await (await withSeat(deployment.join(config))).close();
+    await deployment.join({ ...config, ...(kind === "none" ? REMOVED : { backupUrl: `${config.backupUrl}-2` }) });
+    expect((await recordIn(`${deployment.root}/bucket`)).stop).toBeUndefined();
+    await machineWaiting(deployment, 1, "has not given its backup up", config);
   });
 
   it("inherits although the first writes of the clean stop have failed", async () => {
@@ -194,7 +223,8 @@ describe("while the bucket is down", LONG, () => {
     setBucket(deployment, "up");
     await (await withSeat(deployment.join({ ...config, backupFlushTimeout: "1m" }))).close();
     setBucket(deployment, "down");
-    const { started } = await machineWaiting(deployment, 0, "waits to be accepted", config);
+    const { reason, started } = await machineWaiting(deployment, 0, "remove the backup", config);
+    expect(reason).toMatch(/waits to be accepted.* with backupUrl: "none"/);
     setBucket(deployment, "up");
     const replica = await started;
     expect((await recordIn(`${deployment.root}/bucket`)).stop).toBeUndefined();
@@ -202,6 +232,16 @@ describe("while the bucket is down", LONG, () => {
     await replica.client.put("seat", "bob");
     await replica.close();
     expect(await read(await deployment.join(config), "seat")).toBe("bob");
+  });
+
+  it("an ephemeral store that has stopped cleanly serves once its backup is removed, and warns of the old record", async () => {
+    const deployment = await Deployment.create();
+    setBucket(deployment, "up");
+    await (await deployment.join(ephemeralIn(deployment))).close();
+    setBucket(deployment, "down");
+    const warnings: string[] = [];
+    await deployment.join(REMOVED, { onWarning: (_, text) => warnings.push(text) });
+    expect(warnings.join()).toContain("may restore an outdated state");
   });
 
   it("ephemeral replicas restart and are replaced one by one", async () => {
@@ -253,6 +293,14 @@ it("two replicas with lasting disks keep their votes, so the one that stays writ
   await first.close();
   await eventually("the other one waits", () => second.status === "waiting");
   expect(second.server.state.confState.voters).toHaveLength(2);
+});
+
+it("a script creates no store in the directory of a replica that has waited for its peers", LONG, async () => {
+  const deployment = await Deployment.create();
+  await deployment.reasonToWait(0, ALL, "have not confirmed", BY_DEFAULT);
+  await expect(deployment.join(BY_DEFAULT)).rejects.toThrow("a replica with peers or dns has waited there");
+  await (await deployment.start(0, [0])).close();
+  expect(existsSync(`${deployment.dataDir(0)}/has-peers`)).toBe(false);
 });
 
 it("a script does not host a store without its backup", LONG, async () => {
