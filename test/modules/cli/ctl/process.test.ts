@@ -243,7 +243,8 @@ describe("the packed tool", () => {
   });
 
   it("leaves the terminal and Ctrl-C to its command", async () => {
-    const script = 'trap "echo interrupted" INT; echo started; until read -r line; do :; done; echo "read $line"';
+    // The pause gives a wrong SIGTERM the time to arrive.
+    const script = 'trap "echo interrupted" INT; echo started; until read -r line; do :; done; sleep 1; echo "read $line"';
     const line = `exec ${lockLine("terminal", script)}`;
     const terminal = new Program(["script", "--quiet", "--return", "--command", line, "/dev/null"], { interactive: true });
     onTestFinished(() => terminal.kill());
