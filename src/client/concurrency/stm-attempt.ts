@@ -149,9 +149,9 @@ export class Attempt<V, K> {
   transaction(): Transaction<V, K> {
     const transaction = {
       [ATTEMPT]: this,
-      get: (key: KeyInput<K>, options?: object) => this.calls.track(this.get(key, options)),
-      range: (key: KeyInput<K>, options?: KeySelection<K>) => this.calls.track(this.range(key, options)),
-      revision: (key: KeyInput<K>) => this.calls.track(this.revision(key)),
+      get: (key: KeyInput<K>, options?: object) => this.calls.trackRead(this.get(key, options)),
+      range: (key: KeyInput<K>, options?: KeySelection<K>) => this.calls.trackRead(this.range(key, options)),
+      revision: (key: KeyInput<K>) => this.calls.trackRead(this.revision(key)),
       put: this.put.bind(this),
       delete: this.delete.bind(this),
       do: this.do.bind(this),

@@ -33,12 +33,25 @@ class Call<Result> extends Promise<Result> {
 
 export class Calls {
   readonly #pending = new Set<Promise<unknown>>();
+  #reads = 0;
   readonly #failed: [call: Call<unknown>, error: unknown][] = [];
   #last: Promise<unknown> | undefined;
   #isOver = false;
   #wasUsedLate = false;
 
-  /** Counts a call as pending until `work` has settled. */
+  /** Counts a read as pending. Its failure loses no write, so it needs no `Call`, which is slow. */
+  trackRead<Result>(read: Promise<Result>): Promise<Result> {
+    if (this.#isOver) return read;
+    this.#reads += 1;
+    read.then(this.#endRead, this.#endRead);
+    return read;
+  }
+
+  readonly #endRead = (): void => {
+    this.#reads -= 1;
+  };
+
+  /** Counts a call that may write as pending, until `work` has settled. */
   track<Result>(work: Promise<Result>): Promise<Result> {
     // The commit may be on its way, so only an unhandled rejection can still report the mistake.
     if (this.#isOver) return work;
@@ -82,7 +95,7 @@ export class Calls {
    */
   async requireAllAwaited(): Promise<void> {
     this.end();
-    const isPending = this.#pending.size > 0;
+    const isPending = this.#reads + this.#pending.size > 0;
     // A function that was not awaited may be between two calls. A tick follows all microtasks.
     if (nextTick !== undefined) await new Promise<void>((resolve) => nextTick(resolve));
     if (isPending || this.#wasUsedLate)
