@@ -18,6 +18,7 @@ export class ProcessTree {
   readonly #child: ChildProcess;
   readonly #marks: readonly string[];
   #known: readonly number[] = [];
+  #killAtMs = Number.POSITIVE_INFINITY;
 
   /**
    * @param variables in the child's environment, and together in no unrelated one. They identify the
@@ -28,22 +29,21 @@ export class ProcessTree {
     this.#marks = Object.entries(variables).map(([name, value]) => `${name}=${value}`);
   }
 
-  /** Sends SIGTERM, and SIGKILL to the processes that outlast the grace period. */
+  /** Sends SIGTERM, and waits for all processes. Those that outlast a grace period get SIGKILL. */
   async terminate(): Promise<void> {
     this.#send("SIGTERM");
-    await this.#poll(GRACE_MS, () => this.#running());
+    while (this.#running().length > 0 && performance.now() < this.#killAtMs) await setTimeout(POLL_MS);
     // Repeatedly, because a process may have forked since the last look.
-    await this.#poll(KILL_MS, () => this.kill());
+    for (const endMs = performance.now() + KILL_MS; this.kill().length > 0 && performance.now() < endMs;) await setTimeout(POLL_MS);
+  }
+
+  startGracePeriod(): void {
+    this.#killAtMs = Math.min(this.#killAtMs, performance.now() + GRACE_MS);
   }
 
   /** Returns the processes that were still running. */
   kill(): readonly number[] {
     return this.#send("SIGKILL");
-  }
-
-  async #poll(withinMs: number, remaining: () => readonly number[]): Promise<void> {
-    const deadline = performance.now() + withinMs;
-    while (remaining().length > 0 && performance.now() < deadline) await setTimeout(POLL_MS);
   }
 
   #send(signal: NodeJS.Signals): readonly number[] {

@@ -39,24 +39,26 @@ async function supervise(words: readonly string[], variables: Variables, signal:
   const hasTerminal = [0, 1, 2].some(isatty);
   let wasSignaled = false;
   let terminating: Promise<void> | undefined;
-  const terminate = (): void => {
+  const terminate = (isUrgent: boolean): void => {
+    if (isUrgent) tree.startGracePeriod();
     terminating ??= tree.terminate();
   };
   // Before the program starts, so that no signal finds it unguarded.
   for (const name of FATAL_SIGNALS.filter((one) => one in constants.signals)) {
     listen(name, () => {
       wasSignaled = true;
-      if (!(hasTerminal && KEYBOARD_SIGNALS.has(name))) terminate();
+      // While the caller's protection lasts, only a second signal limits the program's cleanup.
+      if (!(hasTerminal && KEYBOARD_SIGNALS.has(name))) terminate(terminating !== undefined);
     });
   }
   const child = start(words, variables);
   const tree = new ProcessTree(child, variables);
   // After a failed write or an uncaught error, the event loop no longer runs for a grace period.
   listen("exit", () => tree.kill());
-  listeners.use(addAbortListener(signal, terminate));
+  listeners.use(addAbortListener(signal, () => terminate(true)));
   const status = await statusOf(child);
   // A program that ends by itself may leave a daemon on purpose. An interrupted one leaves its steps.
-  if (wasSignaled || child.signalCode !== null) terminate();
+  if (terminating === undefined && (wasSignaled || child.signalCode !== null)) terminate(true);
   await terminating;
   return status;
 }

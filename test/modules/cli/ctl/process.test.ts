@@ -208,6 +208,15 @@ describe("the packed tool", () => {
     expect(await keysOf(server, `${signal}/`)).toEqual([]);
   });
 
+  it("kills a command that ignores SIGTERM only after a second signal", async () => {
+    const holder = ctl("lock", "slow", "--", "sh", "-c", 'trap "" TERM; echo started; sleep 6; echo cleaned; sleep 30');
+    await holder.says(/started\n/);
+    holder.signal("SIGTERM");
+    await holder.says(/cleaned\n/);
+    holder.signal("SIGTERM");
+    expect((await holder.ended).code).toBe(137);
+  });
+
   /** The orphan shares the tool's output, so `ended` waits for it. */
   const ORPHAN = `( (echo started $$; for i in $(seq 100); do sleep 0.1; done; echo survived) & ); exec sleep 30`;
 
