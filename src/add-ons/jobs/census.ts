@@ -43,6 +43,8 @@ export interface JobFolder extends Folder, JobCounts {
   readonly runMs: number;
   /** Keys that wait for an ordered job that is delayed or dead. */
   readonly blockedKeys: number;
+  /** The calls of `onGiveUp` that have not ended. */
+  readonly notices: number;
   readonly isPaused: boolean;
   readonly missedRuns: number;
   readonly overdueMs: number;
@@ -169,6 +171,7 @@ async function describe(browser: StoreBrowser, folder: Folder, nowMs: number): P
     completions: numberOr(0, count),
     runMs: numberOr(0, ms),
     blockedKeys: JOB_FOLDERS.filter(blocksLine).reduce((sum, { name }) => sum + countIn(`${name}/`), 0),
+    notices: countIn(QUEUE_KEYS.givenUp),
     isPaused: revisionOf(QUEUE_KEYS.paused) > 0,
     missedRuns: numberOr(0, dropped),
     overdueMs: Math.max(0, nowMs - numberOr(nowMs, next)),

@@ -17,7 +17,7 @@ export function censusOf(core: ServiceCore): JobCensus {
   return censuses.getOrInsertComputed(core, () => new JobCensus(core));
 }
 
-/** Whether a queue or a schedule has a worker and an active job. */
+/** Whether a queue or a schedule has a worker, and an active job or call of `onGiveUp`. */
 export async function hasActiveJobs(core: ServiceCore): Promise<boolean> {
-  return (await censusOf(core).read(COUNT_MS)).some(({ active, workers }) => active > 0 && workers > 0);
+  return (await censusOf(core).read(COUNT_MS)).some(({ active, notices, workers }) => active + notices > 0 && workers > 0);
 }

@@ -42,6 +42,20 @@ describe.each([{}, { key: "k" }, { key: "k", ordered: true }])("after a crash in
   );
 });
 
+it("a call that always ends its process does not use up the calls of other jobs", () =>
+  simulated(async (run) => {
+    const client = run.client();
+    for (const id of ["a", "b", "c"]) await new WorkQueue(client, "q").add("", { id });
+    for (let crashes = 0; crashes < 13; crashes += 1) {
+      const doomed = run.client();
+      const onGiveUp = (job: GiveUpContext) => (job.id === "b" ? doomed.close() : run.sleep(100).then(() => release(job)));
+      new WorkQueue(doomed, "q", { ...OPTIONS, onGiveUp }).work(decline, { concurrency: 3 });
+      await run.sleep(4000);
+    }
+    const { keys } = await client.keys("released/", { prefix: true });
+    expect([keys.map(({ key }) => key), await client.count(NOTICES, { prefix: true })]).toEqual([["released/a", "released/c"], 0]);
+  }));
+
 it("repeats onGiveUp of a scheduled run after a crash", () =>
   simulated(async (run) => {
     const doomed = run.client();

@@ -7,7 +7,7 @@ import { type LoggedLine, recordingLogger } from "../tls/support.ts";
 import { Deployment, LONG } from "./deployment.ts";
 
 /** Replicas with lasting disks. The first one runs a job until `finish` is called. */
-async function withJob(count: number) {
+async function withJob(count: number, stage: "handler" | "onGiveUp" = "handler") {
   const deployment = await Deployment.create();
   const peers = Array.from({ length: count }, (_, at) => at);
   const lines: LoggedLine[] = [];
@@ -15,11 +15,12 @@ async function withJob(count: number) {
   const [busy, ...idle] = (await Promise.all(peers.map((at) => deployment.start(at, peers, config)))) as [Replica, ...Replica[]];
   await deployment.untilVoters(busy, peers);
   const [begun, finished] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
-  const queue = new WorkQueue(busy.client, "mail", { onError: () => undefined });
-  const worker = queue.work(() => {
+  const run = (): Promise<void> => {
     begun.resolve();
     return finished.promise;
-  });
+  };
+  const queue = new WorkQueue(busy.client, "mail", { attempts: 1, onError: () => undefined, onGiveUp: run });
+  const worker = queue.work(stage === "handler" ? run : () => Promise.reject(new Error("declined")));
   await queue.add("one");
   await begun.promise;
   const hasHeld = (): boolean => lines.some(({ message }) => message.includes("jobs are running"));
@@ -33,14 +34,17 @@ async function withJob(count: number) {
   };
 }
 
-it("a job that finishes while all replicas stop is acknowledged", LONG, async () => {
-  const { busy, idle, worker, hasHeld, finish, restart } = await withJob(3);
+it.each([
+  ["handler", "jobs/"],
+  ["onGiveUp", "given-up/"],
+] as const)("a call of %s that ends while all replicas stop is acknowledged", LONG, async (stage, folder) => {
+  const { busy, idle, worker, hasHeld, finish, restart } = await withJob(3, stage);
   const closing = [worker.close({ graceMs: 60_000 }).then(() => busy.close()), ...idle.map((replica) => replica.close())];
   await eventually(() => hasHeld() || idle.every(({ status }) => status === "closed"));
   finish();
   await Promise.all(closing);
   const [again] = (await restart()) as [Replica];
-  expect(await again.client.count("holdfast/queues/mail/jobs/", { prefix: true })).toBe(0);
+  expect(await again.client.count(`holdfast/queues/mail/${folder}`, { prefix: true })).toBe(0);
 });
 
 it.each([2, 3])("a running job does not delay the restart of one of %i replicas", LONG, async (count) => {

@@ -10,13 +10,15 @@
  *    warning at its limit.
  * 2. Another worker moves a notice only after its worker's key is gone. A worker keeps its key only
  *    while it serves all its notices, or until its running calls have ended.
+ * 3. From their second takeover on, a worker takes notices over one at a time. So a call that ends
+ *    its process does not use up the redeliveries of the others.
  *
  * The notice is independent of the dead letter, because a schedule has none, and because a release
  * that knows no notices can retry or discard the job.
  */
 import { addAbortListener, removeAbortListener } from "../../../base/async/abort-listeners.ts";
 import { backoffMs } from "../../../base/async/backoff.ts";
-import { pauseUnlessAborted } from "../../../base/async/waiting.ts";
+import { pauseUnlessAborted, settlesWithin } from "../../../base/async/waiting.ts";
 import { EMPTY_BYTES } from "../../../base/bytes/bytes.ts";
 import type { KeyValue } from "../../coding.ts";
 import { warn } from "../../warning.ts";
@@ -32,6 +34,8 @@ import { endOf } from "./states.ts";
 
 /** A worker with this many notices claims no jobs, so a broken `onGiveUp` cannot fill the store. */
 const HELD_MAX = 10_000;
+/** How long a suspect's call runs before the next one starts. It grows until a crash comes first. */
+const PROBATION = { firstMs: 1000, factor: 4, maxMs: 600_000 } as const;
 const NOT_DONE: ClaimEnd = { ops: [] };
 
 interface NoticeRecord extends GivenUpJob {
@@ -54,6 +58,9 @@ export class GiveUps<V, K> {
   readonly #options: GiveUpsOptions<V, K>;
   readonly #held = new Set<string>();
   readonly #calls = new Set<Attempt<V, K>>();
+  /** The keys of the dead workers' notices that wait for `#lastSuspect`. */
+  readonly #suspects = new Set<string>();
+  #lastSuspect: Promise<void> = Promise.resolve();
   #lostBy: unknown;
 
   constructor(options: GiveUpsOptions<V, K>) {
@@ -68,17 +75,20 @@ export class GiveUps<V, K> {
     return this.#held.size >= HELD_MAX;
   }
 
-  /** Serves a notice that this worker has stored. */
-  deliver(notice: Notice): void {
-    if (this.#held.has(notice.key)) return;
+  /** Serves a notice that this worker has stored. Resolves when its first call has ended. */
+  deliver(notice: Notice): Promise<void> {
+    if (this.#held.has(notice.key)) return Promise.resolve();
+    const called = Promise.withResolvers<void>();
     const { retired, onReleased } = this.#options;
     this.#held.add(notice.key);
-    void this.#serve(notice)
+    void this.#serve(notice, called.resolve)
       .catch((error: unknown) => retired.abort(error))
       .then(() => {
         this.#held.delete(notice.key);
+        called.resolve();
         onReleased();
       });
+    return called.promise;
   }
 
   /**
@@ -86,19 +96,33 @@ export class GiveUps<V, K> {
    * a dead worker. Until then, a late request of any dead worker can give one of those jobs up.
    */
   async takeOver(live: readonly string[], signal: AbortSignal): Promise<void> {
-    const { records, policy, moves } = this.#options;
+    const { records, policy } = this.#options;
     const { layout } = policy;
-    const take = async (orphan: KeyValue<Uint8Array>): Promise<void> => {
-      const record = decodeRecord<NoticeRecord>(orphan.value);
-      const notice = await moves.takeNotice(orphan, encodeRecord({ ...record, redeliveries: (record.redeliveries ?? 0) + 1 }));
-      if (notice !== undefined) this.deliver(notice);
-    };
     const range = { end: endOf(layout.givenUp), limit: BATCH_MAX };
     for (let from = layout.givenUp, more = true; more;) {
       const page = await untilAnswered(records.clock, signal, (options) => records.range(from, { ...options, ...range }));
-      await Promise.all(page.kvs.filter(({ key }) => !live.includes(layout.workerKeyOf(key))).map(take));
+      await Promise.all(page.kvs.filter(({ key }) => !live.includes(layout.workerKeyOf(key))).map((orphan) => this.#adopt(orphan)));
       [from, more] = [`${page.kvs.at(-1)?.key}\0`, page.more];
     }
+  }
+
+  async #adopt(orphan: KeyValue<Uint8Array>): Promise<void> {
+    const { client, moves, retired } = this.#options;
+    const record = decodeRecord<NoticeRecord>(orphan.value);
+    const { redeliveries = 0 } = record;
+    const take = async (waitMs: number): Promise<void> => {
+      const notice = await moves.takeNotice(orphan, encodeRecord({ ...record, redeliveries: redeliveries + 1 }));
+      const called = notice && this.deliver(notice);
+      if (called !== undefined && waitMs > 0) await settlesWithin(client.clock, waitMs, called);
+    };
+    if (redeliveries === 0) return take(0);
+    if (this.#suspects.has(orphan.key)) return;
+    this.#suspects.add(orphan.key);
+    const waitMs = Math.min(PROBATION.maxMs, PROBATION.firstMs * PROBATION.factor ** (redeliveries - 1));
+    this.#lastSuspect = this.#lastSuspect
+      .then(() => (retired.signal.aborted ? undefined : take(waitMs)))
+      .catch((error: unknown) => retired.abort(error))
+      .finally(() => this.#suspects.delete(orphan.key));
   }
 
   /** The worker's lease has ended. */
@@ -107,7 +131,7 @@ export class GiveUps<V, K> {
     for (const call of this.#calls) call.abort(reason);
   }
 
-  async #serve({ key, value, modRevision }: Notice): Promise<void> {
+  async #serve({ key, value, modRevision }: Notice, onCalled: () => void): Promise<void> {
     const { client, policy, moves, retired } = this.#options;
     const limits = policy.giveUpLimits;
     const { redeliveries = 0, ...stored } = decodeRecord<NoticeRecord>(value);
@@ -127,6 +151,7 @@ export class GiveUps<V, K> {
           if (failures === 0) warnThat(`threw ${lastError}`);
         }),
       );
+      onCalled();
       if (isDone || retired.signal.aborted) return;
       failures += 1;
       if (failures >= limits.attempts) return drop(`failed ${failures} times, last with ${lastError}`);

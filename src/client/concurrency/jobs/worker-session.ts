@@ -295,7 +295,7 @@ export class WorkerSession<V, K> implements AttemptHost<V, K>, IsolatedWorker {
 
   async #leave(job: ActiveJob, ending: ClaimEnd, deadWorkerKey?: string): Promise<boolean> {
     const written = await this.#moves.leave(job, ending, deadWorkerKey);
-    if (written?.notice !== undefined) this.#giveUps.deliver(written.notice);
+    if (written?.notice !== undefined) void this.#giveUps.deliver(written.notice);
     else if (written?.givenUp !== undefined) this.policy.warnOfGiveUp(written.givenUp);
     return written !== undefined;
   }
