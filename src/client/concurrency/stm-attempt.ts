@@ -23,6 +23,7 @@ import type { Isolation, RangeEntry, Transaction, WriteOptions } from "./stm.ts"
 import { Calls } from "./stm-calls.ts";
 import type { Contested } from "./stm-fairness.ts";
 import type { Footprint } from "./stm-locks.ts";
+import type { OutsideWrite } from "./stm-outside.ts";
 
 const GET_OPTIONS = new OptionNames<{ codec: unknown }>({ codec: true });
 const RANGE_OPTIONS = new OptionNames<KeySelection & { codec: unknown }>({ ...SELECTION_NAMES, codec: true });
@@ -102,7 +103,7 @@ export class Attempt<V, K> {
   readonly retryingForMs: number | undefined;
   readonly calls = new Calls();
   /** The keys that the function has written through the client. */
-  readonly outsideWrites: KeyRange[] = [];
+  readonly outsideWrites: OutsideWrite[] = [];
   readonly #client: EtcdClient<Uint8Array, K | Uint8Array>;
   readonly #coding: Coding<V, K>;
   readonly #namespace: KeyString;
@@ -434,7 +435,9 @@ export class Attempt<V, K> {
     if (this.outsideWrites.length === 0) return;
     const names = [...this.#reads.keys(), ...(this.isolation === "serializable-snapshot" ? this.#writes.keys() : [])];
     const ranges = this.#ranges.map(({ key, selection }) => contains(this.#coding.range(key, selection)));
-    const own = this.outsideWrites.find((keys) => names.some(contains(keys)) || ranges.some((has) => has(keyStringOf(keys.key))));
+    const own = this.outsideWrites
+      .filter(({ revision }) => revision > this.#revision)
+      .find((keys) => names.some(contains(keys)) || ranges.some((has) => has(keyStringOf(keys.key))));
     if (own === undefined) return;
     throw new InvalidUseError(
       `the function of the transaction has written ${this.#coding.nameOf(own.key)} through the client, which conflicts with the ` +

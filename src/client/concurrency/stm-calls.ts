@@ -10,7 +10,7 @@ import { InvalidUseError } from "../errors.ts";
 /** Taken before a test can fake it. Browsers have none. */
 const nextTick = builtin<{ readonly nextTick: (callback: () => void) => void }>("node:process")?.nextTick;
 
-const ADVICE = "await every call of the transaction, and every function that makes one";
+const ADVICE = "await every call and every function that makes one, with Promise.allSettled if you catch an error";
 
 function ignore(): void {
   // `#throwUnhandled` reports the failure.

@@ -11,9 +11,13 @@ import type { Caller, Interceptor } from "../retrying-caller.ts";
 
 const WRITES_MAX = 10_000;
 
+export interface OutsideWrite extends KeyRange {
+  readonly revision: number;
+}
+
 interface Run {
   readonly caller: Caller;
-  readonly writes: KeyRange[];
+  readonly writes: OutsideWrite[];
   /** Timers and connections inherit the context, and can outlive the function. */
   isOver: boolean;
 }
@@ -27,7 +31,7 @@ const hooks = builtin<{ readonly AsyncLocalStorage: new () => Context }>("node:a
 const context = hooks && new hooks.AsyncLocalStorage();
 
 /** Calls `fn`, and adds the keys that it writes through `caller` to `writes`. */
-export async function noteWrites<Result>(caller: Caller, writes: KeyRange[], fn: () => Result | Promise<Result>): Promise<Result> {
+export async function noteWrites<Result>(caller: Caller, writes: OutsideWrite[], fn: () => Result | Promise<Result>): Promise<Result> {
   if (context === undefined) return fn();
   caller.interceptor = intercept;
   const run: Run = { caller, writes, isOver: false };
@@ -50,10 +54,9 @@ const intercept: Interceptor = (caller, method, request, send) => {
   const sent = outsideStm(send);
   if (run.caller !== caller || !["Put", "DeleteRange", "Txn"].includes(method.name)) return sent;
   return sent.then((response) => {
-    if (run.writes.length < WRITES_MAX)
-      run.writes.push(
-        ...(method.name === "Txn" ? writesOf(request as TxnRequest, response as TxnResponse) : [keysOf(request as PutRequest)]),
-      );
+    const revision = (response as TxnResponse).header?.revision ?? 0;
+    const writes = method.name === "Txn" ? writesOf(request as TxnRequest, response as TxnResponse) : [keysOf(request as PutRequest)];
+    if (run.writes.length < WRITES_MAX) run.writes.push(...writes.map((keys) => ({ ...keys, revision })));
     return response;
   });
 };

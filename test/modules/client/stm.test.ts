@@ -235,12 +235,13 @@ describe("a write through the client", () => {
     expect([runs, error]).toMatchObject([1, { reason: "invalid-use", message: expect.stringContaining("through the client") }]);
   });
 
-  it("is retried if it is another task's, has had no effect, or goes to another key", async () => {
+  it("is retried if it is another task's, has had no effect, precedes the reads or goes to another key", async () => {
     const { client } = await shop();
     const [hasRead, rival] = [Promise.withResolvers<void>(), Promise.withResolvers<unknown>()];
     rival.resolve(hasRead.promise.then(() => client.put("a", "1")));
     const { attempts } = await stm(client, async (tx) => {
-      tx.put("b", `${await tx.get("a")}`);
+      await client.put("first", "");
+      tx.put("b", `${await tx.get("a")}${await tx.get("first")}`);
       await client.put("log", "");
       await client.txn().if(compare.exists("none")).do(op.put("a", "2")).commit();
       hasRead.resolve();
