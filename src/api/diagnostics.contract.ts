@@ -113,6 +113,8 @@ export interface Vitals {
   readonly enforcesLimits?: true | undefined;
   /** Its autopilot compacts when history fills the limit of a prefix. */
   readonly compactsForLimits?: boolean | undefined;
+  /** It stores the ceilings of limits, and knows separate ones. 0.10.0 does not. */
+  readonly storesCeilings?: boolean | undefined;
   /** Random for each start. It distinguishes processes that have the same member ID. */
   readonly instance?: string | undefined;
   /** It joined automatically, so the leader decides whether it votes. */

@@ -21,6 +21,8 @@ const FOLDER = utf8Bytes(LIMITS_FOLDER);
 const NOTHING_COMPACTS =
   "history counts toward the limit, and no member compacts it. Unless a client compacts, as Kubernetes does, start the members with --autopilot or a positive --auto-compaction-retention.";
 
+const OLDER_RELEASE = "runs an older release, which stores no ceiling and ignores --separate. Set the limit again after its upgrade.";
+
 function prefixOf({ args }: Call, name: string): Uint8Array {
   if (args.length !== 1) throw badArguments(`limit ${name} takes one prefix argument`);
   return keyOf(args[0] as string);
@@ -42,10 +44,12 @@ async function enforcementWarnings(client: Client, limit: PrefixLimit, timeoutMs
     const { members } = JSON.parse((await client.call(api.DiagnosticsService.report, {}, { timeoutMs })).json) as ClusterReport;
     const etcds = members.filter(({ runs }) => runs === "etcd");
     const unknown = members.filter(({ runs }) => runs === undefined);
+    const older = members.filter(({ runs, vitals }) => runs !== "etcd" && vitals !== undefined && vitals.storesCeilings !== true);
     const compacts = members.some(({ vitals }) => vitals?.compactsForLimits === true || vitals?.autoCompaction?.mode !== "off");
     return [
       ...(limit.bytes === undefined || compacts ? [] : [NOTHING_COMPACTS]),
       ...etcds.map((member) => `${nameOf(member)} runs etcd, which does not enforce limits. Writes through it are not limited.`),
+      ...older.map((member) => `${nameOf(member)} ${OLDER_RELEASE}`),
       ...unknown.map((member) => `${nameOf(member)} did not respond. It enforces limits only if it runs holdfast.`),
     ];
   } catch (error) {

@@ -32,6 +32,7 @@ export async function vitalsHere(member: VitalsParts, processVitals: ProcessVita
     isComplete: true,
     enforcesLimits: true,
     compactsForLimits: keptForLimitsMs(config) !== undefined,
+    storesCeilings: true,
     isReplica: config.isReplica === true && config.standby !== true,
     connected: peers.ids().flatMap((id) => (transport.activeSince(id) === undefined ? [] : String(id))),
     foreignFounders: member.consensus.secondCluster.foreignFounders.map(String),

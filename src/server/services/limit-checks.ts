@@ -82,7 +82,7 @@ function reject(core: LimitsCore, write: LimitedWrite, demand: Demand, exceeded:
   if (exceeded === "keys" && limit.isFullOfPendingKeys(demand)) return "wait";
   limit.onRejected(demand, core.clock.monotonicMs());
   if (exceeded === "bytes") core.space.prefixCompactor.onRejected(limit, bytesMax - demand.bytes);
-  throw limit.errorFor(exceeded, demand);
+  throw limit.errorFor(exceeded, demand, bytesMax);
 }
 
 async function prepareRejection(core: LimitsCore, write: LimitedWrite): Promise<undefined> {

@@ -43,7 +43,8 @@ export function decideCeiling(limit: PrefixLimit, size: Record<Dimension, number
 export function parseCeiling(text: string): Ceiling | undefined {
   try {
     const { limit, ceiling } = JSON.parse(text) as Ceiling;
-    return isLimit(limit) && isLimit(ceiling) ? { limit, ceiling } : undefined;
+    const isAbove = (what: Dimension): boolean => (ceiling[what] ?? 0) >= (limit[what] ?? 0);
+    return isLimit(limit) && isLimit(ceiling) && isAbove("bytes") && isAbove("keys") ? { limit, ceiling } : undefined;
   } catch {
     return undefined;
   }

@@ -17,8 +17,11 @@ import { type Branch, putCost } from "./write-cost.ts";
 
 /** Kubernetes marks an object as deleted, and then removes each of its finalizers. */
 const CLEANUP_UPDATES = 3;
-/** Cleanup may add a little, such as a timestamp. */
-const CLEANUP_GROWTH = { bytes: 256, factor: 1.1 } as const;
+/**
+ * Cleanup may add a little, such as a timestamp. The factor ends once the keys take that share of the
+ * ceiling, so that a compaction still makes space for a rewrite.
+ */
+const CLEANUP_GROWTH = { bytes: 256, factor: 1.1, untilShare: 3 / 4 } as const;
 /** kube-apiserver writes it before each compaction. */
 const KUBERNETES_COMPACTION_KEY = "compact_rev_key";
 /** Any key of a queue or schedule but a job's payload, which only a new job writes. */
@@ -65,13 +68,13 @@ export function deletedBy({ deletions }: Branch): KeyIntervals {
 export function judgeCleanup(demand: Demand, deleted: KeyIntervals, store: MvccStore): Record<Dimension, boolean> {
   const { meter } = demand.limit;
   const since = demand.limit.fullSince(store.revision);
+  const factor = meter.currentBytes < CLEANUP_GROWTH.untilShare * demand.limit.ceiling("bytes") ? CLEANUP_GROWTH.factor : 1;
   const other = { bytes: 0, keys: 0 };
   for (const { key, bytes } of demand.rows) {
     if (JOB_STATE.test(key)) continue;
     const old = store.meters.describe(key, since);
     if (old === undefined) other.keys += 1;
-    if (old === undefined || old.changes >= CLEANUP_UPDATES || bytes > CLEANUP_GROWTH.factor * old.bytes + CLEANUP_GROWTH.bytes)
-      other.bytes += bytes;
+    if (old === undefined || old.changes >= CLEANUP_UPDATES || bytes > factor * old.bytes + CLEANUP_GROWTH.bytes) other.bytes += bytes;
   }
   const freed = { bytes: 0, keys: 0 };
   for (const [from, to] of deleted.within(meter.prefix, endOfPrefix(meter.prefix))) {

@@ -177,14 +177,15 @@ export class Limit {
   /**
    * etcd's clients retry `Unavailable`, HTTP clients the 429 of `ResourceExhausted`, and operators
    * take the latter for a full store. The message has no usage, which the caller may not read.
+   * `thresholdBytes` is the limit, or the ceiling for cleanup.
    */
-  errorFor(exceeded: Dimension, { bytes }: Growth): EtcdError {
+  errorFor(exceeded: Dimension, { bytes }: Growth, thresholdBytes: number): EtcdError {
     const { meter, bytesMax } = this;
     const isHistory = hasMuchHistory(meter.currentBytes, meter.bytes - meter.currentBytes);
     let rest = `${bytesMax} bytes with the writes in flight; try again`;
     if (exceeded === "keys") rest = `${this.keysMax} keys; delete keys, or raise the limit`;
-    else if (bytes > bytesMax) rest = `${bytesMax} bytes with this write alone; raise the limit`;
-    else if (meter.currentBytes + bytes <= bytesMax && meter.bytes + bytes > bytesMax && isHistory)
+    else if (bytes > thresholdBytes) rest = `${bytesMax} bytes with this write alone; raise the limit`;
+    else if (meter.currentBytes + bytes <= thresholdBytes && meter.bytes + bytes > thresholdBytes && isHistory)
       rest = `${bytesMax} bytes because of its history; writes resume after a compaction`;
     else if (meter.bytes + bytes > bytesMax) rest = `${bytesMax} bytes; delete keys and compact, or raise the limit`;
     return new EtcdError("prefix-limit", GrpcCode.FailedPrecondition, `${LIMIT_REACHED}${this.name} has reached its limit of ${rest}`);

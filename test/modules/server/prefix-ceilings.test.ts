@@ -58,9 +58,23 @@ describe("the ceiling", { timeout: 60_000 }, () => {
     const ceiling = await ceilingOf(etcd.client);
     // The constant part of the ceiling holds ten more.
     expect([await rewrite(etcd.client, 50), await rewrite(etcd.client, 50)]).toEqual([50, 10]);
+    await expect(etcd.client.put("a/49", VALUE)).rejects.toThrow("writes resume after a compaction");
     await compact(etcd.client);
     await etcd.restart();
     expect([await ceilingOf(etcd.client), await rewrite(etcd.client, 50), await rewrite(etcd.client, 50)]).toEqual([ceiling, 50, 10]);
+  });
+
+  it("keeps space for cleanup beside a runaway that enlarges its keys a little after each compaction", async () => {
+    const { client } = await started();
+    const sizes = Array.from({ length: 20 }, () => VALUE.length);
+    await rewrite(client, sizes.length);
+    await client.maintenance.setLimit("a/", { bytes: 1_000_000 });
+    for (let round = 0; round < 40; round += 1) {
+      for (const [n, size] of sizes.entries())
+        if ((await outcomeOf(client.put(`a/${n}`, "x".repeat(1.08 * size)))) === "ok") sizes[n] = Math.floor(1.08 * size);
+      await compact(client);
+    }
+    expect(await outcomeOf(client.put("a/0", "x".repeat((sizes[0] as number) + 100)))).toBe("ok");
   });
 
   it("ignores the history, so that cleanup resumes after a compaction", async () => {
@@ -84,6 +98,8 @@ describe("the ceiling", { timeout: 60_000 }, () => {
     await rewrite(client, 9);
     await client.put(`${CEILINGS_FOLDER}a/`, JSON.stringify({ limit: { bytes: 1_000_000 }, ceiling: { bytes: 1_500_000 } }));
     expect(await under(500_000)).toBe(1_500_000);
+    await client.put(`${CEILINGS_FOLDER}a/`, JSON.stringify({ limit: { bytes: 500_000 }, ceiling: { bytes: 1 } }));
+    expect(await under(500_000)).toBeGreaterThan(500_000);
     // As 0.10.0 removes a limit.
     await client.delete(`${LIMITS_FOLDER}a/`);
     expect(await under(1_000_000)).toBe(5_000_000 + MIB);
