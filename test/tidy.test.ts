@@ -325,7 +325,7 @@ const PACKAGES: Readonly<Record<string, RegExp>> = {
   ws: /^((transports|console\/server)\/http|client)\//,
   "prom-client": /^metrics\/|^embed\/handle\/etcd-server\.ts$/,
   pino: /^cli\//,
-  "msgpackr/pack": /^client\/msgpack\.ts$/,
+  "msgpackr/pack": /^(client\/msgpack|peer\/message-codec)\.ts$/,
   "msgpackr/unpack-no-eval": /^console\/ui\/jobs\/msgpack\.ts$/,
   croner: /^client\/concurrency\/schedule\/timetable\.ts$/,
   fastify: /^(fastify\/|transports\/(http|profiling)\/|console\/server\/http\/|proxy\/http\.ts$)/,

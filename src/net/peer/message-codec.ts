@@ -3,64 +3,46 @@
  * and numbers are fixed by the protocol version and never negotiated inside the stream, so both
  * sides decode without state. Layout: docs/internals/peer-protocol.md, "Peer frames".
  *
- * Decoding checks every type and range (see pack-reader.ts), so that a malformed message ends as a
- * {@link PeerFrameError} and never reaches raft (failure catalogue BR22, I14).
+ * msgpackr encodes them. Decoding is our own, and checks every type and range (see pack-reader.ts),
+ * so that a malformed message ends as a {@link PeerFrameError} and never reaches raft (failure
+ * catalogue BR22, I14).
  */
+import { Packr, RESET_BUFFER_MODE } from "msgpackr/pack";
 import { assert, unreachable } from "../../base/assert.ts";
-import { utf8Bytes, utf8Text } from "../../base/bytes/bytes.ts";
+import { concatBytes, utf8Bytes, utf8Text } from "../../base/bytes/bytes.ts";
 import type { GrpcCode } from "../../base/errors.ts";
 import { EtcdError } from "../../base/errors.ts";
 import type { MemberId } from "../../base/ids.ts";
 import type { ConfState, Entry, EntryType, Message, SnapshotRequest } from "../../raft/index.ts";
 import { errorFields, PeerFrameError } from "./errors.ts";
 import { PackReader } from "./pack-reader.ts";
-import { PackWriter } from "./pack-writer.ts";
 import type { PeerRequestKind, SnapshotInfo } from "./transport.ts";
 
-/**
- * Record numbers of protocol version 1; their fields are listed in docs/internals/peer-protocol.md.
- */
-const Wire = {
-  voteRequest: 0,
-  voteResponse: 1,
-  appendRequest: 2,
-  appendResponse: 3,
-  heartbeat: 4,
-  heartbeatResponse: 5,
-  snapshot: 6,
-  propose: 7,
-  readIndexRequest: 8,
-  readIndexResponse: 9,
-  transferLeader: 10,
-  timeoutNow: 11,
-  request: 12,
-  error: 13,
-  snapshotOffer: 14,
-} as const;
+const HEAD = ["from", "to", "term"];
 
-const RECORD_OF: Readonly<Record<Message["type"], number>> = {
-  "vote-request": Wire.voteRequest,
-  "vote-response": Wire.voteResponse,
-  "append-request": Wire.appendRequest,
-  "append-response": Wire.appendResponse,
-  heartbeat: Wire.heartbeat,
-  "heartbeat-response": Wire.heartbeatResponse,
-  snapshot: Wire.snapshot,
-  propose: Wire.propose,
-  "read-index-request": Wire.readIndexRequest,
-  "read-index-response": Wire.readIndexResponse,
-  "transfer-leader": Wire.transferLeader,
-  "timeout-now": Wire.timeoutNow,
+/** The records of protocol version 1, in the order of their numbers. msgpackr finds each by its fields. */
+const RECORDS = {
+  voteRequest: [...HEAD, "pre", "lastIndex", "lastTerm", "commit", "commitTerm", "transfer"],
+  voteResponse: [...HEAD, "pre", "granted", "commit", "commitTerm"],
+  appendRequest: [...HEAD, "prevIndex", "prevTerm", "commit", "entries"],
+  appendResponse: [...HEAD, "rejected", "index", "hintIndex", "hintTerm"],
+  heartbeat: [...HEAD, "commit", "round"],
+  heartbeatResponse: [...HEAD, "round"],
+  snapshot: [...HEAD, "index", "indexTerm", "voters", "votersOutgoing", "learners", "learnersNext", "autoLeave"],
+  propose: [...HEAD, "entries"],
+  readIndexRequest: [...HEAD, "context"],
+  readIndexResponse: [...HEAD, "context", "index"],
+  transferLeader: [...HEAD, "transferee"],
+  timeoutNow: HEAD,
+  request: ["sequence", "kind", "body"],
+  error: ["sequence", "code", "reason", "message"],
+  snapshotOffer: ["id", "sizeBytes", "message"],
 };
 
-/** One shared writer suffices, because it never overwrites its results. */
-const writer = new PackWriter();
+const Wire = Object.fromEntries(Object.keys(RECORDS).map((name, number) => [name, number])) as Record<keyof typeof RECORDS, number>;
+const packr = new Packr({ structures: Object.values(RECORDS) });
 
 const ENTRY_TYPES: readonly EntryType[] = ["normal", "conf-change"];
-
-function entryTypeNumber(type: EntryType): number {
-  return type === "normal" ? 0 : 1;
-}
 
 function entryTypeOf(number: number): EntryType {
   const type = ENTRY_TYPES[number];
@@ -84,8 +66,6 @@ function id(value: bigint): bigint {
 const MESSAGE_BYTES_BASE = 128;
 const ENTRY_BYTES_BASE = 32;
 const ARRAY_HEAD_BYTES_MAX = 5;
-/** Upper bound for the fixed-size fields of records other than messages. */
-const SMALL_BYTES_MAX = 64;
 
 /** Upper bound of the encoded size of a message, without walking its bytes. */
 export function messageBytesMax(message: Message): number {
@@ -100,103 +80,79 @@ export function messageBytesMax(message: Message): number {
   return bytes;
 }
 
-function writeMessage(message: Message): void {
-  writer.record(RECORD_OF[message.type]);
-  writer.id(id(message.from));
-  writer.id(id(message.to));
-  writer.counter(counter(message.term));
+/** The fields must be those of `RECORDS`, in their order. */
+function recordOf(message: Message): object {
+  const [from, to, term] = [id(message.from), id(message.to), counter(message.term)];
   switch (message.type) {
-    case "vote-request":
-      writer.flag(message.pre);
-      writer.counter(counter(message.lastIndex));
-      writer.counter(counter(message.lastTerm));
-      writer.counter(counter(message.commit));
-      writer.counter(counter(message.commitTerm));
-      writer.flag(message.transfer);
-      return;
-    case "vote-response":
-      writer.flag(message.pre);
-      writer.flag(message.granted);
-      writer.counter(counter(message.commit));
-      writer.counter(counter(message.commitTerm));
-      return;
-    case "append-request":
-      writer.counter(counter(message.prevIndex));
-      writer.counter(counter(message.prevTerm));
-      writer.counter(counter(message.commit));
-      writeEntries(message.entries, message.prevIndex);
-      return;
-    case "append-response":
-      writer.flag(message.rejected);
-      writer.counter(counter(message.index));
-      writer.counter(counter(message.hintIndex));
-      writer.counter(counter(message.hintTerm));
-      return;
+    case "vote-request": {
+      const { pre, transfer } = message;
+      const [lastIndex, lastTerm, commit, commitTerm] = [message.lastIndex, message.lastTerm, message.commit, message.commitTerm].map(
+        counter,
+      );
+      return { from, to, term, pre, lastIndex, lastTerm, commit, commitTerm, transfer };
+    }
+    case "vote-response": {
+      const { pre, granted, commit, commitTerm } = message;
+      return { from, to, term, pre, granted, commit: counter(commit), commitTerm: counter(commitTerm) };
+    }
+    case "append-request": {
+      const { prevIndex, prevTerm, commit } = message;
+      const entries = flatEntries(message.entries, prevIndex);
+      return { from, to, term, prevIndex: counter(prevIndex), prevTerm: counter(prevTerm), commit: counter(commit), entries };
+    }
+    case "append-response": {
+      const { rejected, index, hintIndex, hintTerm } = message;
+      return { from, to, term, rejected, index: counter(index), hintIndex: counter(hintIndex), hintTerm: counter(hintTerm) };
+    }
     case "heartbeat":
-      writer.counter(counter(message.commit));
-      writer.counter(counter(message.round));
-      return;
+      return { from, to, term, commit: counter(message.commit), round: counter(message.round) };
     case "heartbeat-response":
-      writer.counter(counter(message.round));
-      return;
-    case "snapshot":
-      writeSnapshot(message);
-      return;
-    case "propose":
-      writer.array(message.entries.length * 2);
-      for (const entry of message.entries) {
-        writer.counter(entryTypeNumber(entry.type));
-        writer.bytes(entry.data);
-      }
-      return;
+      return { from, to, term, round: counter(message.round) };
+    case "snapshot": {
+      const { index, term: indexTerm, confState: conf } = message.snapshot.metadata;
+      const [voters, votersOutgoing, learners, learnersNext] = [conf.voters, conf.votersOutgoing, conf.learners, conf.learnersNext].map(
+        (ids) => ids.map(id),
+      );
+      const position = { index: counter(index), indexTerm: counter(indexTerm) };
+      return { from, to, term, ...position, voters, votersOutgoing, learners, learnersNext, autoLeave: conf.autoLeave };
+    }
+    case "propose": {
+      const entries: unknown[] = [];
+      for (const { type, data } of message.entries) entries.push(ENTRY_TYPES.indexOf(type), data);
+      return { from, to, term, entries };
+    }
     case "read-index-request":
-      writer.id(id(message.context));
-      return;
+      return { from, to, term, context: id(message.context) };
     case "read-index-response":
-      writer.id(id(message.context));
-      writer.counter(counter(message.index));
-      return;
+      return { from, to, term, context: id(message.context), index: counter(message.index) };
     case "transfer-leader":
-      writer.id(id(message.transferee));
-      return;
+      return { from, to, term, transferee: id(message.transferee) };
     case "timeout-now":
-      return;
+      return { from, to, term };
     default:
-      unreachable(message, "message type");
+      return unreachable(message, "message type");
   }
 }
 
-/**
- * Flat triples of type, term and data. The index is not sent: the first entry follows prevIndex,
- * and so on.
- */
-function writeEntries(entries: readonly Entry[], prevIndex: number): void {
-  writer.array(entries.length * 3);
+/** Triples of type, term and data. The index is not sent: the first entry follows prevIndex, and so on. */
+function flatEntries(entries: readonly Entry[], prevIndex: number): unknown[] {
+  const flat: unknown[] = [];
   let expected = prevIndex;
-  for (let i = 0; i < entries.length; i++) {
-    const entry = entries[i] as Entry;
-    expected++;
-    assert(entry.index === expected, "entries of an append are not contiguous");
-    writer.counter(entryTypeNumber(entry.type));
-    writer.counter(counter(entry.term));
-    writer.bytes(entry.data);
+  for (const { index, type, term, data } of entries) {
+    expected += 1;
+    assert(index === expected, "entries of an append are not contiguous");
+    flat.push(ENTRY_TYPES.indexOf(type), counter(term), data);
   }
+  return flat;
 }
 
-function writeSnapshot(message: SnapshotRequest): void {
-  const { index, term, confState } = message.snapshot.metadata;
-  writer.counter(counter(index));
-  writer.counter(counter(term));
-  writeIds(confState.voters);
-  writeIds(confState.votersOutgoing);
-  writeIds(confState.learners);
-  writeIds(confState.learnersNext);
-  writer.flag(confState.autoLeave);
+/** The result is in the buffer that all users of msgpackr in this process share. Copy it immediately. */
+function pack(value: object): Uint8Array {
+  return packr.pack(value, RESET_BUFFER_MODE);
 }
 
-function writeIds(ids: readonly bigint[]): void {
-  writer.array(ids.length);
-  for (const one of ids) writer.id(id(one));
+function encode(value: object, headerBytes: number): Uint8Array {
+  return concatBytes([new Uint8Array(headerBytes), pack(value)]);
 }
 
 /**
@@ -204,25 +160,20 @@ function writeIds(ids: readonly bigint[]): void {
  * frame's header.
  */
 export function encodeMessages(messages: readonly Message[], headerBytes = 0): Uint8Array {
-  writer.start(messagesBytesMax(messages), headerBytes);
-  writeMessages(messages);
-  return writer.finish();
+  return encode(messages.map(recordOf), headerBytes);
 }
 
 /** Like `encodeMessages`, in `memory`, which has space for the header and `messagesBytesMax`. */
 export function encodeMessagesIn(memory: Uint8Array, messages: readonly Message[], headerBytes: number): Uint8Array {
-  return writer.writeIn(memory, headerBytes, () => writeMessages(messages));
+  const body = pack(messages.map(recordOf));
+  memory.set(body, headerBytes);
+  return memory.subarray(0, headerBytes + body.length);
 }
 
 export function messagesBytesMax(messages: readonly Message[]): number {
   let bytesMax = ARRAY_HEAD_BYTES_MAX;
   for (let i = 0; i < messages.length; i++) bytesMax += messageBytesMax(messages[i] as Message);
   return bytesMax;
-}
-
-function writeMessages(messages: readonly Message[]): void {
-  writer.array(messages.length);
-  for (let i = 0; i < messages.length; i++) writeMessage(messages[i] as Message);
 }
 
 /**
@@ -377,12 +328,7 @@ const REQUEST_KINDS: readonly PeerRequestKind[] = [
 ];
 
 export function encodeRequest(sequence: number, kind: PeerRequestKind, body: Uint8Array, headerBytes = 0): Uint8Array {
-  writer.start(SMALL_BYTES_MAX + body.length, headerBytes);
-  writer.record(Wire.request);
-  writer.counter(counter(sequence));
-  writer.counter(REQUEST_KINDS.indexOf(kind));
-  writer.bytes(body);
-  return writer.finish();
+  return encode({ sequence: counter(sequence), kind: REQUEST_KINDS.indexOf(kind), body }, headerBytes);
 }
 
 /** `kind` is undefined when this build does not know it (a newer member sent it). */
@@ -401,15 +347,7 @@ const ERROR_TEXT_BYTES_MAX = 8192;
 
 export function encodeError(sequence: number, error: unknown, headerBytes = 0): Uint8Array {
   const { reason, code, message } = errorFields(error);
-  const reasonText = errorText(reason);
-  const messageText = errorText(message);
-  writer.start(SMALL_BYTES_MAX + reasonText.length + messageText.length, headerBytes);
-  writer.record(Wire.error);
-  writer.counter(counter(sequence));
-  writer.counter(counter(code));
-  writer.bytes(reasonText);
-  writer.bytes(messageText);
-  return writer.finish();
+  return encode({ sequence: counter(sequence), code: counter(code), reason: errorText(reason), message: errorText(message) }, headerBytes);
 }
 
 function errorText(text: string): Uint8Array {
@@ -433,12 +371,7 @@ const SNAPSHOT_ID_BYTES_MAX = 255;
 export function encodeSnapshotOffer(info: SnapshotInfo, message: SnapshotRequest, headerBytes = 0): Uint8Array {
   const name = utf8Bytes(info.id);
   assert(name.length > 0 && name.length <= SNAPSHOT_ID_BYTES_MAX, "snapshot id is not 1 to 255 bytes long");
-  writer.start(SMALL_BYTES_MAX + name.length + messageBytesMax(message), headerBytes);
-  writer.record(Wire.snapshotOffer);
-  writer.bytes(name);
-  writer.counter(counter(info.sizeBytes));
-  writeMessage(message);
-  return writer.finish();
+  return encode({ id: name, sizeBytes: counter(info.sizeBytes), message: recordOf(message) }, headerBytes);
 }
 
 export function decodeSnapshotOffer(body: Uint8Array): { info: SnapshotInfo; message: SnapshotRequest } {
