@@ -214,7 +214,7 @@ const TABLE: Readonly<Record<string, Readonly<Record<string, "all" | "types" | "
     transports: "all",
     "console/ui": ["src/console/ui/contract.ts"],
     client: [
-      ...["cancel-line", "job-record", "layout", "states", "worker-level"].map((file) => `src/client/concurrency/jobs/${file}.ts`),
+      ...["cancel-line", "job-record", "layout", "states"].map((file) => `src/client/concurrency/jobs/${file}.ts`),
       "src/client/txn.ts",
     ],
   },

@@ -4,7 +4,6 @@ import { stm, WorkQueue } from "../../src/client/concurrency/index.ts";
 import { type createClient, op } from "../../src/client/index.ts";
 import { startTestEtcd } from "../../src/testing/index.ts";
 import { hang, listed, obey, quiet } from "../modules/client/job-support.ts";
-import { warningsOf } from "../modules/client/support.ts";
 import { eventually } from "../support/waiting.ts";
 import { RELEASED_CHECKOUT, RELEASED_MISSING, releasedEntry } from "./checkout.ts";
 
@@ -30,16 +29,14 @@ async function queues(context: TestContext, name: string) {
 }
 
 describe("a queue with a worker of the newest release", { timeout: 120_000 }, () => {
-  it("aborts that worker's job without a warning, and lets that release retry it", async (context) => {
+  it("aborts that worker's job, and lets that release retry it", async (context) => {
     const { queue, old, reaches } = await queues(context, "aborted");
-    const warnings = warningsOf("HOLDFAST_OUTDATED_WORKER");
     await old.add("", { id: "a", ...ordered });
     const signals: AbortSignal[] = [];
     const worker = old.work((job) => (signals.push(job.signal) > 0 ? obey(job) : undefined));
     await eventually("the job runs", () => signals.length === 1);
     expect(await queue.abort("a")).toBe(true);
     await reaches("a", "dead");
-    expect(warnings).toEqual([]);
     await worker.close();
 
     expect(await old.retry("a")).toBe(true);

@@ -384,10 +384,9 @@ it("pauses, resumes and aborts, unless a worker of an earlier release would igno
   await client.put("holdfast/queues/steered/active/1/old", "{}");
   await client.put("holdfast/queues/steered/active/2/orphan", "{}");
   const { key = "", modRevision = "" } = (await found(name, "orphan")) ?? {};
-  const { txn, warning } = await request("jobTxn", { ...name, action: "abort", key, modRevision });
-  expect([await succeeds(txn), warning]).toEqual([true, expect.stringContaining("workers/1 is older")]);
+  const { txn } = await request("jobTxn", { ...name, action: "abort", key, modRevision });
+  expect(await succeeds(txn)).toBe(true);
   expect([(await found(name, "orphan"))?.isAborting, (await found(name, "old"))?.isAborting]).toEqual([true, undefined]);
-  expect((await request("pauseTxn", { ...name, paused: true })).warning).toBe(warning);
 });
 
 it("lists the newest failures first, and follows changes without another scan", { timeout: 90_000 }, async () => {

@@ -40,6 +40,9 @@ export interface DeadRecord extends JobRecord {
   readonly line?: string | undefined;
 }
 
+/** 0.10.0 warns of a worker with a lower level, which would ignore a pause and an abort. */
+export const WORKER_LEVEL = 2;
+
 export interface WorkerRecord {
   readonly startedAt: number;
   readonly level: number;

@@ -1,6 +1,6 @@
 /** A durable job queue with acknowledgements, retries, delays and dead letters. */
 import { isRpcError } from "../../../api/index.ts";
-import { copyBytes } from "../../../base/bytes/bytes.ts";
+import { EMPTY_BYTES, copyBytes } from "../../../base/bytes/bytes.ts";
 import type { EtcdClient } from "../../client.ts";
 import { type ValueInput, verbatim } from "../../coding.ts";
 import { type CallOptions, Deadline } from "../../deadline.ts";
@@ -16,7 +16,6 @@ import type { WaitOptions } from "../session.ts";
 import type { AnyTransaction } from "../stm-scope.ts";
 import { cancelLine } from "./cancel-line.ts";
 import { cancellation, rescheduling } from "./changes.ts";
-import { abortJob, pauseQueue } from "./control.ts";
 import { countJobs, type QueueCounts } from "./counts.ts";
 import { type CloseOptions, Dispatcher, type Worker } from "./dispatcher.ts";
 import { type DueOptions, requiredDueTime } from "./due-time.ts";
@@ -39,10 +38,10 @@ import type {
   WorkOptions,
   WorkQueueOptions,
 } from "./job-types.ts";
-import { QueueLayout } from "./layout.ts";
+import { QueueLayout, type Writes } from "./layout.ts";
 import { LineMap } from "./line-map.ts";
 import { type JobFilter, type JobReader, listJobs } from "./listing.ts";
-import { JobLookup, type JobState } from "./lookup.ts";
+import { type FoundJob, JobLookup, type JobState } from "./lookup.ts";
 import { checkedRateLimit, type QueueRateLimit } from "./permits.ts";
 import { type JobKind, JobPolicy, RETRY_NAMES } from "./policy.ts";
 import { type DuplicateCheck, type NewJob, Producer } from "./producer.ts";
@@ -248,7 +247,9 @@ export class WorkQueue<V = string, K = string> {
    */
   async abort(id: string, options?: CallOptions): Promise<boolean> {
     CALL_OPTIONS.check("abort", options);
-    return abortJob(this.#records, this.#layout, encodeId(id), options);
+    const plan = ({ folder, entry }: FoundJob): Writes | undefined =>
+      folder === "active" ? this.#layout.abort(entry.key, entry.modRevision) : undefined;
+    return this.#lookup.change(encodeId(id), plan, options);
   }
 
   /**
@@ -257,7 +258,7 @@ export class WorkQueue<V = string, K = string> {
    */
   async pause(options?: CallOptions): Promise<void> {
     CALL_OPTIONS.check("pause", options);
-    await pauseQueue(this.#records, this.#layout, options);
+    await this.#records.put(this.#layout.paused, EMPTY_BYTES, options);
   }
 
   /** Ends a {@link pause}. */

@@ -24,7 +24,7 @@ import type { ReadyJob } from "./choice.ts";
 import type { Consumer } from "./consumer.ts";
 import { GiveUps } from "./give-ups.ts";
 import type { IsolatedWorker, Suspect } from "./isolation.ts";
-import { type AbortRecord, type ActiveRecord, jobRecord, type WorkerRecord } from "./job-record.ts";
+import { type AbortRecord, type ActiveRecord, jobRecord, WORKER_LEVEL, type WorkerRecord } from "./job-record.ts";
 import type { ActiveJob, QueueLayout } from "./layout.ts";
 import { Lines } from "./lines.ts";
 import { type Claim, Moves } from "./moves.ts";
@@ -34,7 +34,6 @@ import { pollingClock } from "./polling-clock.ts";
 import { type ProcessState, processStateOf } from "./process-state.ts";
 import { ReadyWindow, SLEEP_MAX_MS, WINDOW_SIZE } from "./ready-window.ts";
 import type { Totals } from "./totals.ts";
-import { WORKER_LEVEL, warnOfOutdatedWorker } from "./worker-level.ts";
 
 const UNACKNOWLEDGED_MAX = 10_000;
 const ABORTS_PAUSE_MS = 500;
@@ -224,7 +223,6 @@ export class WorkerSession<V, K> implements AttemptHost<V, K>, IsolatedWorker {
       .do(op.put(this.workerKey, record, { lease: this.#session.lease.id }), op.range(workers, { prefix: true }), op.get(paused));
     const { results, revision } = await this.#request(signal, (options) => txn.commit(options));
     this.#workers = results[1]?.kvs.map(({ key }) => key) ?? [];
-    warnOfOutdatedWorker(results[1]?.kvs ?? []);
     this.#isPaused = results[2] !== undefined;
     return revision;
   }
@@ -241,7 +239,6 @@ export class WorkerSession<V, K> implements AttemptHost<V, K>, IsolatedWorker {
       if (event.type === "put") this.#abort(decodeRecord<AbortRecord>(event.kv.value), event.kv.modRevision);
     } else if (key.startsWith(this.#layout.workers)) {
       this.#owner.registration?.onWorkersChanged();
-      if (event.type === "put") warnOfOutdatedWorker([event.kv]);
       this.#workers = this.#workers.filter((other) => other !== key);
       if (event.type === "put") this.#workers = [...this.#workers, key].sort();
       else if (key === this.workerKey) this.#lose(new LeaseLostError({ lease: this.#session.lease.id, end: "expired" }));

@@ -186,6 +186,4 @@ export interface JobTxnResponse extends Page {
    * changed already, or if the batch is empty.
    */
   readonly txn?: object;
-  /** Set if an outdated worker may ignore the action. */
-  readonly warning?: string;
 }

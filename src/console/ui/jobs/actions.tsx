@@ -87,14 +87,14 @@ export function TaskDialog({ queue, task: { button, job }, report, close }: Dial
   /** An earlier attempt has ended without a result, so it may have been applied. */
   const isInDoubt = useRef(false);
   const run = async (): Promise<void> => {
-    const { txn, warning } = await call("jobTxn", { ...queue, action: ACTIONS[button], key: job.key, modRevision: job.modRevision });
+    const { txn } = await call("jobTxn", { ...queue, action: ACTIONS[button], key: job.key, modRevision: job.modRevision });
     const wasInDoubt = isInDoubt.current;
     isInDoubt.current = true;
     const result = txn && (await writeV3<TxnResult>("kv/txn", txn, keysOf(queue)));
     isInDoubt.current = wasInDoubt;
     if (result?.succeeded !== true)
       throw new CallError({ code: ABORTED, message: wasInDoubt ? texts.jobChangedInDoubt : texts.jobChanged });
-    report(`${done} ${id}.${warning === undefined ? "" : ` ${texts.warning(warning)}`}`);
+    report(`${done} ${id}.`);
   };
   return (
     <ConfirmDialog title={`${verb} ${id}?`} verb={verb} run={run} close={close}>
@@ -110,10 +110,10 @@ export function PauseDialog({ queue, action, report, close }: DialogProps & { re
   const { verb, done, effect } = texts.pausing[action];
   const name = inWords(fromBase64(queue.name));
   const run = async (): Promise<void> => {
-    const { txn = {}, warning } = await call("pauseTxn", { ...queue, paused: action === "pause" });
+    const { txn = {} } = await call("pauseTxn", { ...queue, paused: action === "pause" });
     const { header } = await writeV3<{ header: { revision: string } }>("kv/txn", txn, keysOf(queue));
     const paused = { isPaused: action === "pause", revision: Number(header.revision) };
-    report(`${done} ${name}.${warning === undefined ? "" : ` ${texts.warning(warning)}`}`, paused);
+    report(`${done} ${name}.`, paused);
   };
   return (
     <ConfirmDialog title={`${verb} ${name}?`} verb={verb} run={run} close={close}>

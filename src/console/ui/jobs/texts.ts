@@ -86,7 +86,6 @@ export const texts = {
     },
     discard: { verb: "Discard", done: "Discarded", effect: "The job and its payload are deleted." },
   },
-  warning: (text: string) => `Warning: ${text}.`,
   jobChanged: "a worker or another client has changed this job meanwhile, so nothing was written",
   jobChangedInDoubt: "this job has changed, probably by your previous attempt, whose response was lost; nothing more was written",
   cancelKey: {

@@ -4,7 +4,6 @@
  * permissions, the read-only mode and the audit log apply as to any other write.
  */
 import { EMPTY_BYTES, type KeyString } from "../../../../base/bytes/bytes.ts";
-import { outdatedWorkerIn, type StoredWorker } from "../../../../client/concurrency/jobs/worker-level.ts";
 import { op } from "../../../../client/txn.ts";
 import type { KnownChange } from "../../../../mvcc/index.ts";
 import { JOB_ACTIONS, type JobAction, type JobState, type JobTxnResponse } from "../../../ui/contract.ts";
@@ -42,7 +41,7 @@ export const jobTxn: ConsoleHandler = async (core, request, context): Promise<Jo
     const entry = view.find(key);
     if (entry === undefined || entry.main !== modRevision) return {};
     if (action !== "abort") return { txn: guarded([entry], await writesOf(view, action, entry, view.nowMs)) };
-    return { txn: guarded([entry], layout.abort(key, entry.main)), ...(await warningFor(view)) };
+    return { txn: guarded([entry], layout.abort(key, entry.main)) };
   });
 };
 
@@ -51,19 +50,8 @@ export const pauseTxn: ConsoleHandler = async (core, request, context): Promise<
   const layout = layoutIn(fields);
   const paused = fields.flag("paused", true);
   fields.end();
-  return withQueue(core, context, layout, async (view) => {
-    if (!paused) return { txn: guarded([], [op.delete(layout.paused)]) };
-    return { txn: guarded([], [op.put(layout.paused, EMPTY_BYTES)]), ...(await warningFor(view)) };
-  });
+  return withQueue(core, context, layout, async () => ({ txn: guarded([], [paused ? op.put(layout.paused, EMPTY_BYTES) : op.delete(layout.paused)]) }));
 };
-
-async function warningFor(view: QueueView): Promise<Pick<JobTxnResponse, "warning">> {
-  const workers: StoredWorker[] = [];
-  for (const worker of await view.keys(rangeOf(view.layout.workers), 0, Number.POSITIVE_INFINITY))
-    workers.push({ key: worker.key, value: await view.recordAt(worker) });
-  const warning = outdatedWorkerIn(workers);
-  return warning === undefined ? {} : { warning };
-}
 
 export function batchLimit(maxTxnOps: number): number {
   return Math.max(1, Math.min(BATCH_JOBS_MAX, maxTxnOps - OPS_PER_JOB));
