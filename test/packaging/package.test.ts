@@ -415,7 +415,7 @@ describe("the packed package", () => {
       "inProcess",
       "Caller",
       "WatchHub",
-      "Claim",
+      "LockClaim",
     ];
     expect(declared).toContain("EtcdClient");
     expect(internals.filter((name) => declared.includes(name))).toEqual([]);

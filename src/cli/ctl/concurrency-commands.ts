@@ -2,7 +2,7 @@
 import { once } from "node:events";
 import * as api from "../../api/index.ts";
 import { addAbortListener, removeAbortListener } from "../../base/async/abort-listeners.ts";
-import { type Claim, claim } from "../../client/concurrency/claim.ts";
+import { type LockClaim, claim } from "../../client/concurrency/claim.ts";
 import { observeOldest } from "../../client/concurrency/election.ts";
 import { needsNewSession } from "../../client/concurrency/outages.ts";
 import { openSession, type Session } from "../../client/concurrency/session.ts";
@@ -39,7 +39,7 @@ interface Contender {
 
 interface Holder {
   readonly session: Session<Uint8Array, Uint8Array>;
-  readonly held: Claim<Uint8Array, Uint8Array>;
+  readonly held: LockClaim<Uint8Array, Uint8Array>;
   /** The holder's key, read after it reached the front of the queue. */
   readonly response: api.RangeResponse;
 }

@@ -57,7 +57,7 @@ export function hasLease(_key: string, lease: bigint): boolean {
 }
 
 /** A position in a lock's queue, from its creation to its release. */
-export class Claim<V, K> {
+export class LockClaim<V, K> {
   readonly key: string;
   /** The key's create revision, used as the fencing token. */
   readonly token: number;
@@ -264,8 +264,8 @@ export class Claim<V, K> {
  * @throws `canceled`, `deadline-exceeded`, `lease-lost`, or LockLostError if the key was deleted
  * while waiting
  */
-export async function claim<V, K>(session: Session<V, K>, options: ClaimQueue, wait: WaitOptions | undefined): Promise<Claim<V, K>> {
-  return (await take(session, options, wait, true)) as Claim<V, K>;
+export async function claim<V, K>(session: Session<V, K>, options: ClaimQueue, wait: WaitOptions | undefined): Promise<LockClaim<V, K>> {
+  return (await take(session, options, wait, true)) as LockClaim<V, K>;
 }
 
 /** Like {@link claim}, but returns undefined instead of waiting if another claim is ahead. */
@@ -273,7 +273,7 @@ export function tryClaim<V, K>(
   session: Session<V, K>,
   options: ClaimQueue,
   wait: WaitOptions | undefined,
-): Promise<Claim<V, K> | undefined> {
+): Promise<LockClaim<V, K> | undefined> {
   return take(session, options, wait, false);
 }
 
@@ -282,7 +282,7 @@ async function take<V, K>(
   queue: ClaimQueue,
   wait: WaitOptions | undefined,
   waitsInQueue: boolean,
-): Promise<Claim<V, K> | undefined> {
+): Promise<LockClaim<V, K> | undefined> {
   WAIT_OPTIONS.check(queue.value === undefined ? "lock" : "campaign", wait);
   const { key, ahead, records, value = utf8Bytes(claimValue(session.identity, session.holder)) } = queue;
   const deadline = new Deadline(session.client.clock, wait?.timeoutMs ?? 0, wait?.signal, session.over);
@@ -319,7 +319,7 @@ async function take<V, K>(
         return undefined;
       }
     }
-    return new Claim(session, key, token, leave, record);
+    return new LockClaim(session, key, token, leave, record);
   } catch (error) {
     // Without a response, the record may be forbidden, and its deletion would never succeed.
     if (leave !== undefined) giveUp(session, key, token, leave, token === undefined ? undefined : record);

@@ -13,7 +13,7 @@ import { CALL_OPTIONS, SIGNAL_OPTION } from "../option-names.ts";
 import { op, type TxnBuilder } from "../txn.ts";
 import type { View } from "../view.ts";
 import { recordsOf } from "./candidate-records.ts";
-import { type Claim, type ClaimQueue, claim, isSessionKey } from "./claim.ts";
+import { type LockClaim, type ClaimQueue, claim, isSessionKey } from "./claim.ts";
 import { despiteOutages } from "./outages.ts";
 import { enlist, neverSettled, type ReplaceOptions } from "./replacement.ts";
 import type { Session, WaitOptions } from "./session.ts";
@@ -80,10 +80,10 @@ export class Election<V = string, K = string> {
 /** The leadership of an election, which lasts until it is resigned or lost. */
 export class Leadership<V = string, K = string> {
   readonly #session: Session<V, K>;
-  readonly #claim: Claim<V, K>;
+  readonly #claim: LockClaim<V, K>;
 
   /** @internal Use `election.campaign()`. */
-  constructor(session: Session<V, K>, won: Claim<V, K>) {
+  constructor(session: Session<V, K>, won: LockClaim<V, K>) {
     this.#session = session;
     this.#claim = won;
   }

@@ -5,7 +5,7 @@
 import { rpcError } from "../../api/index.ts";
 import { linked } from "../deadline.ts";
 import type { Op, TxnBuilder } from "../txn.ts";
-import { type Claim, type ClaimQueue, claim, isSessionKey, tryClaim } from "./claim.ts";
+import { type LockClaim, type ClaimQueue, claim, isSessionKey, tryClaim } from "./claim.ts";
 import { LockLostError } from "./errors.ts";
 import type { Session, WaitOptions } from "./session.ts";
 
@@ -99,10 +99,10 @@ export class Mutex<V = string, K = string> {
 
 /** An acquired lock. Call `unlock`, or use `await using`. */
 export class HeldLock<V = string, K = string> {
-  readonly #claim: Claim<V, K>;
+  readonly #claim: LockClaim<V, K>;
 
   /** @internal Use `mutex.lock()`. */
-  constructor(held: Claim<V, K>) {
+  constructor(held: LockClaim<V, K>) {
     this.#claim = held;
   }
 

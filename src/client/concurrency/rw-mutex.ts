@@ -2,7 +2,7 @@
  * A readers-writer lock with the same key layout as etcd's recipe: `name/read/<nanoseconds>` and
  * `name/write/<nanoseconds>`.
  */
-import { type Claim, claim, hasLease } from "./claim.ts";
+import { type LockClaim, claim, hasLease } from "./claim.ts";
 import { HeldLock } from "./mutex.ts";
 import type { Session, WaitOptions } from "./session.ts";
 import { uniqueNanos } from "./unique-key.ts";
@@ -32,7 +32,7 @@ export class RwMutex<V = string, K = string> {
     return new HeldLock(await this.#claim("write", `${this.name}/`, options));
   }
 
-  #claim(kind: "read" | "write", ahead: string, options: WaitOptions | undefined): Promise<Claim<V, K>> {
+  #claim(kind: "read" | "write", ahead: string, options: WaitOptions | undefined): Promise<LockClaim<V, K>> {
     const key = `${this.name}/${kind}/${uniqueNanos(this.#session.client.clock)}`;
     return claim(this.#session, { key, ahead, all: `${this.name}/`, isClaim: hasLease }, options);
   }

@@ -21,7 +21,7 @@ import { processStateOf } from "./process-state.ts";
 export const BATCH_MAX = 96;
 const COUNT_MS = 1000;
 
-export interface Claim {
+export interface ClaimedJob {
   readonly job: ActiveJob;
   /** Its mod revision distinguishes the job from a later one with the same ID. */
   readonly payload: KeyValue<Uint8Array> | undefined;
@@ -81,7 +81,7 @@ export class Moves {
   }
 
   /** Returns undefined if another worker was first, the line is taken, or the queue is paused. */
-  async claim(ready: ReadyJob): Promise<Claim | undefined> {
+  async claim(ready: ReadyJob): Promise<ClaimedJob | undefined> {
     const layout = this.#layout;
     const { id, line, dueAt, revision: from } = ready;
     const last = jobRecord<ReadyRecord & ActiveRecord>(ready.record);
@@ -208,7 +208,7 @@ export class Moves {
    * Acknowledges a job that was taken from this worker, if it is still where that has put it.
    * Returns true if the job no longer exists.
    */
-  async acknowledgeLate({ job, payload }: Claim, ops: readonly Op[]): Promise<boolean> {
+  async acknowledgeLate({ job, payload }: ClaimedJob, ops: readonly Op[]): Promise<boolean> {
     const isSameJob = compare.modRevision(this.#layout.jobs + job.id, "=", payload?.modRevision ?? 0);
     for (const key of [this.#layout.frontKey(job), this.#layout.deadKey(job)]) {
       const deletions = [deleteKey(key), deleteKey(this.#layout.due + job.id), ...this.#layout.unblock(key, job.line)];

@@ -27,7 +27,7 @@ import type { IsolatedWorker, Suspect } from "./isolation.ts";
 import { type AbortRecord, type ActiveRecord, jobRecord, WORKER_LEVEL, type WorkerRecord } from "./job-record.ts";
 import type { ActiveJob, QueueLayout } from "./layout.ts";
 import { Lines } from "./lines.ts";
-import { type Claim, Moves } from "./moves.ts";
+import { type ClaimedJob, Moves } from "./moves.ts";
 import { Permits, type QueueRateLimit } from "./permits.ts";
 import type { ClaimEnd, JobPolicy } from "./policy.ts";
 import { pollingClock } from "./polling-clock.ts";
@@ -340,7 +340,7 @@ export class WorkerSession<V, K> implements AttemptHost<V, K>, IsolatedWorker {
     consumer.begin();
     const refund = this.#permits?.take();
     try {
-      let claim: Claim | undefined;
+      let claim: ClaimedJob | undefined;
       let ending: ClaimEnd | undefined;
       let runMs = 0;
       try {
@@ -373,7 +373,7 @@ export class WorkerSession<V, K> implements AttemptHost<V, K>, IsolatedWorker {
   }
 
   /** Returns undefined if the handler has ended the claim. */
-  async #attempt({ job, payload, isAborted }: Claim, consumer: Consumer<V, K>, refund?: () => void): Promise<ClaimEnd | undefined> {
+  async #attempt({ job, payload, isAborted }: ClaimedJob, consumer: Consumer<V, K>, refund?: () => void): Promise<ClaimEnd | undefined> {
     const skip = (ending: ClaimEnd): ClaimEnd => {
       refund?.();
       return ending;
@@ -398,7 +398,7 @@ export class WorkerSession<V, K> implements AttemptHost<V, K>, IsolatedWorker {
   }
 
   /** Returns true if that has acknowledged the job. */
-  async #end(claim: Claim, ending: ClaimEnd): Promise<boolean> {
+  async #end(claim: ClaimedJob, ending: ClaimEnd): Promise<boolean> {
     const { ops, result } = ending;
     const { job, payload } = claim;
     const { unacknowledged } = this.#owner;
