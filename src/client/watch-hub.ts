@@ -14,9 +14,9 @@ import type { KeyRange } from "./coding.ts";
 import { Deadline } from "./deadline.ts";
 import { EndSignal } from "./end-signal.ts";
 import { BadAnswerError, ClosedError, errorOfCancelReason } from "./errors.ts";
+import { CHECK_PARTS, HEARTBEAT_EVERY, Liveness } from "./liveness.ts";
 import { MemberProbes } from "./member-probes.ts";
 import type { Caller } from "./retrying-caller.ts";
-import { StallCheck } from "./stall-check.ts";
 import { isCertificateRefused } from "./tls.ts";
 import type { CallContext, Channel, WatchSession } from "./transport.ts";
 
@@ -70,22 +70,6 @@ export interface WatchHandle {
   close(): void;
 }
 
-/** Fractions of the silence timeout at which to send a progress request, and then a ping. */
-const PROGRESS_AT = 0.4;
-const PING_AT = 0.7;
-/** A half-duplex session cannot ping. It asks for a heartbeat with this fraction as its period. */
-const HEARTBEAT_EVERY = 1 / 3;
-/** The fraction from which checks count a half-duplex session as unresponsive. */
-const COUNT_AT = 0.8;
-/**
- * Consecutive checks with an unanswered ping before failing over, which happens at nine tenths of
- * the silence timeout. Checks are counted rather than timed: if this process was paused, it reads
- * the pending responses between two checks.
- */
-const UNANSWERED_MAX = 2;
-const CHECK_PARTS = 10;
-/** By default, etcd skips at most one progress notification, and sends one every 10 to 11 minutes. */
-const ETCD_SILENCE_MS_MAX = 25 * 60_000;
 /** A progress request this old is assumed to have been dropped. */
 const PROGRESS_FORGOTTEN_MS = 30_000;
 const TOKENS_REFUSED_MAX = 3;
@@ -227,12 +211,9 @@ class Stream {
    * answer.
    */
   #progressOpen: { readonly number: number; readonly atMs: number }[] = [];
-  #lastResponseMs = 0;
-  #asked: "nothing" | "progress" | "anything" = "nothing";
-  /** The number of consecutive checks without a response. */
-  #unanswered = 0;
   #checker: Timer | undefined;
-  #stallCheck: StallCheck | undefined;
+  /** Of the current session. */
+  #liveness: Liveness | undefined;
   /** Whether a watch was created on the current session. */
   #used = false;
   /** Set when the session is to be replaced, on the same member ("again") or another ("move"). */
@@ -351,7 +332,6 @@ class Stream {
           this.#token = context.token;
           const reached = caller.endpoints.reached(channel);
           if (reached !== channel) channel = await deadline.race(Promise.resolve(reached));
-          this.#lastResponseMs = caller.clock.monotonicMs();
           await this.#serve(channel, context);
         } catch (error) {
           failure = error;
@@ -396,9 +376,7 @@ class Stream {
     this.#session = session;
     this.#channel = channel;
     this.#used = false;
-    this.#asked = "nothing";
-    this.#unanswered = 0;
-    this.#stallCheck = undefined;
+    this.#liveness = this.#livenessOf(session, channel);
     this.#creating = [];
     this.#later.clear();
     this.#byId.clear();
@@ -411,9 +389,7 @@ class Stream {
       for (;;) {
         const responses = await session.next();
         if (responses === undefined) return;
-        this.#lastResponseMs = this.#hub.caller.clock.monotonicMs();
-        this.#asked = "nothing";
-        this.#unanswered = 0;
+        this.#liveness.onResponse();
         for (const response of responses) {
           this.#onResponse(response);
           // The next session delivers the remaining responses again.
@@ -423,6 +399,7 @@ class Stream {
     } finally {
       this.#session = undefined;
       this.#channel = undefined;
+      this.#liveness = undefined;
       session.close();
     }
   }
@@ -436,54 +413,26 @@ class Stream {
     this.#hub.dropped(this);
   }
 
-  /**
-   * The periodic liveness check. It probes a silent stream and fails over if there is no response.
-   */
   #check(): void {
     const { silenceMs, caller } = this.#hub;
     this.#checker = (caller.clock.background ?? caller.clock).timer(silenceMs / CHECK_PARTS, () => {
       if (this.#over.over) return;
       this.#check();
-      const [session, channel] = [this.#session, this.#channel];
-      if (session === undefined || channel === undefined) return;
-      const silentMs = caller.clock.monotonicMs() - this.#lastResponseMs;
-      if (!channel.fullDuplex) this.#checkHalfDuplex(session, channel, silentMs);
-      else if (silentMs >= silenceMs * PING_AT) {
-        if (this.#asked === "anything") {
-          this.#unansweredOnce();
-          return;
-        }
-        this.#asked = "anything";
-        this.#ping(session);
-      } else if (silentMs >= silenceMs * PROGRESS_AT && this.#asked === "nothing") {
-        this.#asked = "progress";
-        this.requestProgress();
-      }
+      this.#liveness?.check();
     });
   }
 
-  /** A quiet stream stays open, because a new one could not start before a compaction. */
-  #checkHalfDuplex(session: WatchSession, channel: Channel, streamSilentMs: number): void {
-    const { silenceMs, caller, probes } = this.#hub;
-    let silentMs = streamSilentMs;
-    const [watch] = this.#watches;
-    if (watch !== undefined && session.hasHeartbeat !== true && this.#creating.length === 0 && silentMs < ETCD_SILENCE_MS_MAX) {
-      const memberSilentMs = caller.clock.monotonicMs() - probes.respondedMs(channel);
-      if (Math.min(silentMs, memberSilentMs) >= silenceMs * PROGRESS_AT) void probes.probe(channel);
-      this.#stallCheck ??= new StallCheck(caller, silenceMs);
-      void this.#stallCheck.runIfDue(channel, this.#requestOf(watch, 0n), this.#lastResponseMs);
-      silentMs = Math.min(silentMs, Math.max(memberSilentMs, this.#stallCheck.behindMs(watch.position)));
-    }
-    if (silentMs >= silenceMs * COUNT_AT) this.#unansweredOnce();
-    else this.#unanswered = 0;
-  }
-
-  #unansweredOnce(): void {
-    this.#unanswered += 1;
-    if (this.#unanswered < UNANSWERED_MAX) return;
-    // If the connection is dead, a new stream on it would be silent too.
-    this.#channel?.connection?.probe?.();
-    this.#move("move");
+  #livenessOf(session: WatchSession, channel: Channel): Liveness {
+    return new Liveness(this.#hub, {
+      channel,
+      requestProgress: () => this.requestProgress(),
+      ping: () => this.#ping(session),
+      quietWatch: () => {
+        const [watch] = this.#watches;
+        return watch && session.hasHeartbeat !== true && this.#creating.length === 0 ? this.#requestOf(watch, 0n) : undefined;
+      },
+      failOver: () => this.#move("move"),
+    });
   }
 
   /**

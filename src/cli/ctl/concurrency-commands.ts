@@ -2,7 +2,7 @@
 import { once } from "node:events";
 import * as api from "../../api/index.ts";
 import { addAbortListener, removeAbortListener } from "../../base/async/abort-listeners.ts";
-import { type LockClaim, claim } from "../../client/concurrency/claim.ts";
+import { claim, type LockClaim } from "../../client/concurrency/claim.ts";
 import { observeOldest } from "../../client/concurrency/election.ts";
 import { needsNewSession } from "../../client/concurrency/outages.ts";
 import { openSession, type Session } from "../../client/concurrency/session.ts";

@@ -13,7 +13,7 @@ import { CALL_OPTIONS, SIGNAL_OPTION } from "../option-names.ts";
 import { op, type TxnBuilder } from "../txn.ts";
 import type { View } from "../view.ts";
 import { recordsOf } from "./candidate-records.ts";
-import { type LockClaim, type ClaimQueue, claim, isSessionKey } from "./claim.ts";
+import { type ClaimQueue, claim, isSessionKey, type LockClaim } from "./claim.ts";
 import { despiteOutages } from "./outages.ts";
 import { enlist, neverSettled, type ReplaceOptions } from "./replacement.ts";
 import type { Session, WaitOptions } from "./session.ts";

@@ -2,7 +2,7 @@
  * A readers-writer lock with the same key layout as etcd's recipe: `name/read/<nanoseconds>` and
  * `name/write/<nanoseconds>`.
  */
-import { type LockClaim, claim, hasLease } from "./claim.ts";
+import { claim, hasLease, type LockClaim } from "./claim.ts";
 import { HeldLock } from "./mutex.ts";
 import type { Session, WaitOptions } from "./session.ts";
 import { uniqueNanos } from "./unique-key.ts";

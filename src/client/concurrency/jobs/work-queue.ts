@@ -1,6 +1,6 @@
 /** A durable job queue with acknowledgements, retries, delays and dead letters. */
 import { isRpcError } from "../../../api/index.ts";
-import { EMPTY_BYTES, copyBytes } from "../../../base/bytes/bytes.ts";
+import { copyBytes, EMPTY_BYTES } from "../../../base/bytes/bytes.ts";
 import type { EtcdClient } from "../../client.ts";
 import { type ValueInput, verbatim } from "../../coding.ts";
 import { type CallOptions, Deadline } from "../../deadline.ts";

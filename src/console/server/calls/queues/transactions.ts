@@ -10,7 +10,7 @@ import { JOB_ACTIONS, type JobAction, type JobState, type JobTxnResponse } from 
 import { notBefore } from "../browse.ts";
 import type { ConsoleHandler } from "../console-core.ts";
 import { Fields, nextPage, wrongRequest } from "../request.ts";
-import { layoutIn, type QueueView, rangeOf, withQueue } from "./queue-view.ts";
+import { layoutIn, type QueueView, withQueue } from "./queue-view.ts";
 import { inRetryOrder, type PlacedJob } from "./retry-order.ts";
 import { guarded, type Write } from "./txn-json.ts";
 
@@ -50,7 +50,9 @@ export const pauseTxn: ConsoleHandler = async (core, request, context): Promise<
   const layout = layoutIn(fields);
   const paused = fields.flag("paused", true);
   fields.end();
-  return withQueue(core, context, layout, async () => ({ txn: guarded([], [paused ? op.put(layout.paused, EMPTY_BYTES) : op.delete(layout.paused)]) }));
+  return withQueue(core, context, layout, async () => ({
+    txn: guarded([], [paused ? op.put(layout.paused, EMPTY_BYTES) : op.delete(layout.paused)]),
+  }));
 };
 
 export function batchLimit(maxTxnOps: number): number {
