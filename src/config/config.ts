@@ -56,6 +56,7 @@ import {
   type TracingConfig,
 } from "./rules.ts";
 import { resolveSecrets, withSecuredClients } from "./secret-rules.ts";
+import { serverSettings } from "./server-settings.ts";
 import {
   DEFAULT_NAME,
   keyOf,
@@ -190,7 +191,6 @@ const MIB = 2 ** 20;
 const REQUEST_BYTES_RECOMMENDED_MAX = 10 * MIB;
 const QUOTA_BYTES_DEFAULT = 2 * 2 ** 30;
 const QUOTA_BYTES_RECOMMENDED_MAX = 8 * 2 ** 30;
-const AUTH_TOKEN_TTL_SECONDS_DEFAULT = 300;
 
 const INJECTED = ["inMemory", "thread", "logger", "clock", "random", "disk", "transport", "defer", "passwords"] as const;
 /** Every key of {@link EtcdConfig}. */
@@ -211,6 +211,7 @@ export function resolveConfig(input: EtcdConfig = {}, options: ResolveOptions = 
   const warn = (message: string, fields: LogFields = {}): void => {
     notices.push({ level: "warn", message, fields });
   };
+  const report: Report = { isGiven, problem, warn, notices };
   const inMemory = input.inMemory === true;
   const workingDirectory = options.workingDirectory ?? process.cwd();
   const secrets = resolveSecrets(written, isGiven, workingDirectory, problem);
@@ -219,35 +220,9 @@ export function resolveConfig(input: EtcdConfig = {}, options: ResolveOptions = 
   // The order is etcd's, so that the first problem named is the one that etcd would name.
   const log = resolveLog(values, problem);
 
-  const listenPeer = bindUrls("listen-peer-urls", values["listen-peer-urls"], problem);
-  const listenClient = bindUrls("listen-client-urls", values["listen-client-urls"], problem);
-  const listenClientHttp = bindUrls("listen-client-http-urls", values["listen-client-http-urls"], problem);
-  const listenMetrics = bindUrls("listen-metrics-urls", values["listen-metrics-urls"], problem);
-  if (listenClient.length > 0 && listenClientHttp.length === 0) {
-    warn("Running http and grpc server on single port. This is not recommended for production.");
-  }
-  checkOverlap(listenClient, listenClientHttp, problem);
-
-  const advertisedPeer = advertisedUrls(
-    isGiven("initial-advertise-peer-urls"),
-    values["initial-advertise-peer-urls"],
-    listenPeer,
-    isGiven("listen-peer-urls"),
-  );
-  const advertisedClient = advertisedUrls(
-    isGiven("advertise-client-urls"),
-    values["advertise-client-urls"],
-    listenClient,
-    isGiven("listen-client-urls"),
-  );
-  // The peer URL stays even if there is no listener: the member's id is made of it.
-  if (listenClient.length === 0 && !isGiven("advertise-client-urls")) advertisedClient.urls = [];
-  const host = replaceDefaultHosts(advertisedPeer, listenPeer, advertisedClient, listenClient, options.defaultHost ?? defaultRouteAddress);
-  if (host !== undefined) notices.push({ level: "info", message: "detected default host for advertise", fields: { host } });
-  checkAdvertised(advertisedPeer.urls, advertisedClient, problem);
-
+  const { listen, advertisedPeer, advertisedClient } = resolveUrls(values, report, options.defaultHost ?? defaultRouteAddress);
   const initialCluster = resolveInitialCluster(values, isGiven, advertisedPeer, problem);
-  if (listenPeer.length === 0 && input.transport === undefined && initialCluster.some((member) => member.name !== values.name)) {
+  if (listen.peer.length === 0 && input.transport === undefined && initialCluster.some((member) => member.name !== values.name)) {
     problem("listen-peer-urls", "--listen-peer-urls must not be empty when --initial-cluster names other members");
   }
 
@@ -255,16 +230,7 @@ export function resolveConfig(input: EtcdConfig = {}, options: ResolveOptions = 
   checkTiming(values, problem);
   const autopilot = resolveAutopilot(values, initialCluster, { problem, warn });
   const retention = resolveRetention(values, problem, notices);
-  const featureGates = resolveFeatureGates(values["feature-gates"]);
-  if (featureGates.LeaseCheckpointPersist && !featureGates.LeaseCheckpoint) {
-    problem("feature-gates", "enabling feature gate LeaseCheckpointPersist requires enabling feature gate LeaseCheckpoint");
-  }
-  if (values["compact-hash-check-time"] <= 0) {
-    problem(
-      "compact-hash-check-time",
-      `--compact-hash-check-time must be >0 (set to ${formatDurationMs(values["compact-hash-check-time"])})`,
-    );
-  }
+  const featureGates = checkedFeatureGates(values, report);
   if (values.name === DEFAULT_NAME && !inMemory) {
     warn(
       "it isn't recommended to use default name, please set a value for --name. Note that etcd might run into issue when multiple members have the same " +
@@ -272,11 +238,7 @@ export function resolveConfig(input: EtcdConfig = {}, options: ResolveOptions = 
       { name: values.name },
     );
   }
-  const tls = resolveTls(
-    values,
-    { peer: listenPeer, client: listenClient, clientHttp: listenClientHttp, metrics: listenMetrics },
-    { problem, notices, workingDirectory, secrets },
-  );
+  const tls = resolveTls(values, listen, { problem, notices, workingDirectory, secrets });
   checkAmounts(values, problem);
   const authTokens = resolveAuthTokens(values, problem, notices);
   const bcryptCost = resolveBcryptCost(values, notices);
@@ -288,20 +250,7 @@ export function resolveConfig(input: EtcdConfig = {}, options: ResolveOptions = 
   const threads = resolveThreads(values.threads, problem);
   if (threads > 0 && input.clock !== undefined) problem("threads", "threads have the system's clock, so that no other can be given");
 
-  const maxRequestBytes = values["max-request-bytes"];
-  if (maxRequestBytes > REQUEST_BYTES_RECOMMENDED_MAX) {
-    warn("exceeded recommended request limit", {
-      "max-request-bytes": maxRequestBytes,
-      "recommended-request-bytes": REQUEST_BYTES_RECOMMENDED_MAX,
-    });
-  }
-  if (values["quota-backend-bytes"] > QUOTA_BYTES_RECOMMENDED_MAX) {
-    warn("quota exceeds the maximum value", {
-      "quota-name": "v3-applier",
-      "quota-size-bytes": values["quota-backend-bytes"],
-      "quota-maximum-size-bytes": QUOTA_BYTES_RECOMMENDED_MAX,
-    });
-  }
+  warnOfLargeLimits(values, report);
   const dataDirectoryName = values["data-dir"] === "" ? `${values.name}.etcd` : values["data-dir"];
   if (values["data-dir"] === "" && !inMemory) warn("'data-dir' was empty; using default", { "data-dir": dataDirectoryName });
   const dataDirectory = absolutePath(workingDirectory, dataDirectoryName);
@@ -329,55 +278,20 @@ export function resolveConfig(input: EtcdConfig = {}, options: ResolveOptions = 
         initialClusterToken: discovery?.kind === "registry" ? discovery.token : values["initial-cluster-token"],
         initialAdvertisePeerUrls: advertisedPeer.urls.map((url) => url.text).sort(),
         advertiseClientUrls: advertisedClient.urls.map((url) => url.text).sort(),
-        heartbeatMs: values["heartbeat-interval"],
-        electionMs: values["election-timeout"],
-        initialElectionTickAdvance: values["initial-election-tick-advance"],
-        preVote: values["pre-vote"],
-        strictReconfigCheck: values["strict-reconfig-check"],
-        forceNewCluster: values["force-new-cluster"],
-        maxLearners: values["max-learners"],
-        backupUrl: values["backup-url"] || undefined,
-        autopilot: values.autopilot,
-        autopilotMinHistoryMs: Math.max(0, values["autopilot-min-history"]),
+        ...serverSettings(values, isGiven, featureGates, memory),
         ...autopilot,
         // A cluster on one machine is for development, where the start should be quick.
-        listensBeforeFounding: input.transport === undefined && listenPeer.length > 0 && advertisedPeer.urls.some(isOnNetwork),
-        snapshotCount: values["snapshot-count"] || SETTINGS["snapshot-count"].default,
-        snapshotCatchUpEntries: values["snapshot-catchup-entries"] || SETTINGS["snapshot-catchup-entries"].default,
-        maxWals: values["max-wals"] || Number.POSITIVE_INFINITY,
-        quotaBackendBytes: values["quota-backend-bytes"],
-        maxRequestBytes,
-        maxTxnOps: values["max-txn-ops"],
-        autoCompactionMode: values["auto-compaction-mode"] === "revision" ? ("revision" as const) : ("periodic" as const),
+        listensBeforeFounding: input.transport === undefined && listen.peer.length > 0 && advertisedPeer.urls.some(isOnNetwork),
         autoCompactionRetention: retention,
-        isRetentionSet: isGiven("auto-compaction-retention") && values["auto-compaction-retention"] !== "",
-        compactionBatchLimit: values["compaction-batch-limit"] === 0 ? 1000 : values["compaction-batch-limit"],
-        compactionSleepMs: values["compaction-sleep-interval"] === 0 ? 10 : values["compaction-sleep-interval"],
-        watchProgressNotifyMs:
-          values["watch-progress-notify-interval"] === 0 ? 600_000 : Math.max(values["watch-progress-notify-interval"], 100),
-        warningApplyMs: values["warning-apply-duration"],
-        leaseCheckpoint: featureGates.LeaseCheckpoint,
-        urgentRevocations: featureGates.PriorityRequest,
-        unhealthyWhileDefragmenting: featureGates.StopGRPCServiceOnDefrag,
-        initialCorruptCheck: featureGates.InitialCorruptCheck,
-        corruptCheckMs: values["corrupt-check-time"],
-        compactHashCheckMs: featureGates.CompactHashCheck ? values["compact-hash-check-time"] : 0,
         bcryptCost,
-        authTokenTtlMs: (values["auth-token-ttl"] === 0 ? AUTH_TOKEN_TTL_SECONDS_DEFAULT : values["auth-token-ttl"]) * 1000,
-        clientCertAuth: values["client-cert-auth"],
         walInlineSyncMs,
-        valueCacheBytes: isGiven("value-cache-bytes") ? values["value-cache-bytes"] : memory.valueCacheBytes,
-        rangeCacheBytes: values["range-cache-bytes"] === 0 ? memory.rangeCacheBytes : values["range-cache-bytes"],
-        hasFixedCaches: isGiven("value-cache-bytes") || values["range-cache-bytes"] !== 0,
-        limits: memory.limits,
-        unsafeNoFsync: values["unsafe-no-fsync"],
       },
       memory: { limitBytes: memory.limitBytes, poolBytes: memory.poolBytes },
       listen: {
-        peer: listenPeer.map(toListenUrl),
-        client: listenClient.map(toListenUrl),
-        clientHttp: listenClientHttp.map(toListenUrl),
-        metrics: listenMetrics.map(toListenUrl),
+        peer: listen.peer.map(toListenUrl),
+        client: listen.client.map(toListenUrl),
+        clientHttp: listen.clientHttp.map(toListenUrl),
+        metrics: listen.metrics.map(toListenUrl),
         reusePort: values["socket-reuse-port"],
         threads,
       },
@@ -396,7 +310,7 @@ export function resolveConfig(input: EtcdConfig = {}, options: ResolveOptions = 
         keepaliveIntervalMs: values["grpc-keepalive-interval"],
         keepaliveTimeoutMs: values["grpc-keepalive-timeout"],
         maxConcurrentStreams: values["max-concurrent-streams"],
-        receiveBytesMax: maxRequestBytes + MESSAGE_OVERHEAD_BYTES,
+        receiveBytesMax: values["max-request-bytes"] + MESSAGE_OVERHEAD_BYTES,
       },
       requests: { slowMs: values["warning-unary-request-duration"], all: log.level === "debug" },
       tracing,
@@ -429,6 +343,76 @@ export function resolveConfig(input: EtcdConfig = {}, options: ResolveOptions = 
       passwords: input.passwords,
     },
   };
+}
+
+/** What the steps of {@link resolveConfig} share. */
+interface Report {
+  readonly isGiven: (name: SettingName) => boolean;
+  readonly problem: (setting: SettingName, message: string, stage?: "start") => void;
+  readonly warn: (message: string, fields?: LogFields) => void;
+  readonly notices: ConfigNotice[];
+}
+
+function resolveUrls(values: SettingValues, { isGiven, problem, warn, notices }: Report, defaultHost: () => string | undefined) {
+  const listenPeer = bindUrls("listen-peer-urls", values["listen-peer-urls"], problem);
+  const listenClient = bindUrls("listen-client-urls", values["listen-client-urls"], problem);
+  const listenClientHttp = bindUrls("listen-client-http-urls", values["listen-client-http-urls"], problem);
+  const listenMetrics = bindUrls("listen-metrics-urls", values["listen-metrics-urls"], problem);
+  if (listenClient.length > 0 && listenClientHttp.length === 0) {
+    warn("Running http and grpc server on single port. This is not recommended for production.");
+  }
+  checkOverlap(listenClient, listenClientHttp, problem);
+
+  const advertisedPeer = advertisedUrls(
+    isGiven("initial-advertise-peer-urls"),
+    values["initial-advertise-peer-urls"],
+    listenPeer,
+    isGiven("listen-peer-urls"),
+  );
+  const advertisedClient = advertisedUrls(
+    isGiven("advertise-client-urls"),
+    values["advertise-client-urls"],
+    listenClient,
+    isGiven("listen-client-urls"),
+  );
+  // The peer URL stays even if there is no listener: the member's id is made of it.
+  if (listenClient.length === 0 && !isGiven("advertise-client-urls")) advertisedClient.urls = [];
+  const host = replaceDefaultHosts(advertisedPeer, listenPeer, advertisedClient, listenClient, defaultHost);
+  if (host !== undefined) notices.push({ level: "info", message: "detected default host for advertise", fields: { host } });
+  checkAdvertised(advertisedPeer.urls, advertisedClient, problem);
+  const listen = { peer: listenPeer, client: listenClient, clientHttp: listenClientHttp, metrics: listenMetrics };
+  return { listen, advertisedPeer, advertisedClient };
+}
+
+function checkedFeatureGates(values: SettingValues, { problem }: Report): FeatureGates {
+  const featureGates = resolveFeatureGates(values["feature-gates"]);
+  if (featureGates.LeaseCheckpointPersist && !featureGates.LeaseCheckpoint) {
+    problem("feature-gates", "enabling feature gate LeaseCheckpointPersist requires enabling feature gate LeaseCheckpoint");
+  }
+  if (values["compact-hash-check-time"] <= 0) {
+    problem(
+      "compact-hash-check-time",
+      `--compact-hash-check-time must be >0 (set to ${formatDurationMs(values["compact-hash-check-time"])})`,
+    );
+  }
+  return featureGates;
+}
+
+function warnOfLargeLimits(values: SettingValues, { warn }: Report): void {
+  const maxRequestBytes = values["max-request-bytes"];
+  if (maxRequestBytes > REQUEST_BYTES_RECOMMENDED_MAX) {
+    warn("exceeded recommended request limit", {
+      "max-request-bytes": maxRequestBytes,
+      "recommended-request-bytes": REQUEST_BYTES_RECOMMENDED_MAX,
+    });
+  }
+  if (values["quota-backend-bytes"] > QUOTA_BYTES_RECOMMENDED_MAX) {
+    warn("quota exceeds the maximum value", {
+      "quota-name": "v3-applier",
+      "quota-size-bytes": values["quota-backend-bytes"],
+      "quota-maximum-size-bytes": QUOTA_BYTES_RECOMMENDED_MAX,
+    });
+  }
 }
 
 /**
