@@ -32,7 +32,7 @@ export function buildBrowserClient(bundle, built) {
       writeFileSync(file, types === 0 ? text : JSON_ONLY + lean);
     }
     writeFileSync(join(parts, "client/with-secret.js"), NO_SECRET);
-    writeFileSync(join(parts, "client/node-fetch.js"), NO_NODE_FETCH);
+    writeFileSync(join(parts, "client/transports/node-fetch.js"), NO_NODE_FETCH);
     writeFileSync(
       join(parts, "package.json"),
       JSON.stringify({

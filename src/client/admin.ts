@@ -3,15 +3,15 @@
 import * as api from "../api/index.ts";
 import { concatBytes, utf8Bytes } from "../base/bytes/bytes.ts";
 import type { LimitSetting } from "../base/prefix-limit.ts";
-import { SELECTION_NAMES } from "./call-options.ts";
-import { isBytes, type KeyRange, type KeySelection } from "./coding.ts";
 import { type CallOptions, Deadline } from "./deadline.ts";
 import { InvalidUseError } from "./errors.ts";
 import { describe, type MemberInput, memberIds, stringifiableCopy } from "./ids.ts";
-import { mayBeFolder, requireSelection } from "./missing-selection.ts";
+import { SELECTION_NAMES } from "./kv/call-options.ts";
+import { mayBeFolder, requireSelection } from "./kv/missing-selection.ts";
 import { CALL_NAMES, choice, FLAG, OptionNames, type Values } from "./option-names.ts";
 import { type UsageReport, usageReportOf } from "./prefix-usage.ts";
-import type { Caller } from "./retrying-caller.ts";
+import type { Caller } from "./transports/retrying-caller.ts";
+import { isBytes, type KeyRange, type KeySelection } from "./values/coding.ts";
 
 /** Options for calls that apply to a single member. */
 export interface MemberCallOptions extends CallOptions {

@@ -7,7 +7,7 @@ import type { ClientOptions } from "./client.ts";
 import { InvalidUseError } from "./errors.ts";
 import { describe } from "./ids.ts";
 import { FLAG, OptionNames } from "./option-names.ts";
-import type { ClientTls } from "./tls.ts";
+import type { ClientTls } from "./transports/tls.ts";
 
 const CLIENT_OPTIONS = new OptionNames<ClientOptions & Record<"tls" | "secret", unknown>>({
   endpoints: true,

@@ -3,21 +3,16 @@
 import * as api from "../api/index.ts";
 import type { Clock } from "../base/clock.ts";
 import { AuthClient, ClusterClient, MaintenanceClient, type MemberCallOptions } from "./admin.ts";
-import { KV_OPTIONS } from "./call-options.ts";
 import { rethrowWithCallerStack } from "./caller-stack.ts";
 import { portableClock } from "./clock.ts";
-import { bytes, type Codec, utf8 } from "./codec.ts";
-import { Coding, type KeyInput, type KeyValue, type ValueInput, verbatim } from "./coding.ts";
-import { type CursorOptions, type Page, readPage } from "./cursor-page.ts";
 import { type CallOptions, Deadline } from "./deadline.ts";
 import { EndSignal } from "./end-signal.ts";
-import { Endpoints } from "./endpoints.ts";
-import { type DeletedPair, deletedBelow, historyOf } from "./history.ts";
-import { type Lease, LeaseClient, type LeaseOptions } from "./lease.ts";
-import { readMany } from "./many-keys.ts";
-import { mayBeFolder, rejectFolder, requireSelection } from "./missing-selection.ts";
-import { CALL_OPTIONS } from "./option-names.ts";
-import { type PageOptions, pages } from "./pages.ts";
+import { KV_OPTIONS } from "./kv/call-options.ts";
+import { type CursorOptions, type Page, readPage } from "./kv/cursor-page.ts";
+import { type DeletedPair, deletedBelow, historyOf } from "./kv/history.ts";
+import { readMany } from "./kv/many-keys.ts";
+import { mayBeFolder, rejectFolder, requireSelection } from "./kv/missing-selection.ts";
+import { type PageOptions, pages } from "./kv/pages.ts";
 import {
   counter,
   type DeleteOptions,
@@ -29,7 +24,7 @@ import {
   type RangeOptions,
   rangeRequest,
   touchRequest,
-} from "./requests.ts";
+} from "./kv/requests.ts";
 import {
   type DeleteResult,
   deleteResult,
@@ -40,17 +35,22 @@ import {
   putResult,
   type RangeResult,
   rangeResult,
-} from "./results.ts";
-import { Caller, type CallerOptions } from "./retrying-caller.ts";
-import { unchangedIfInTime, withHeadroom } from "./sliding-ttl.ts";
-import { checkOneLease, hasTtl, TtlWriter } from "./time-to-live.ts";
-import type { Credentials } from "./tokens.ts";
-import type { Embedding, Transport } from "./transport.ts";
-import { op, TxnBuilder, type TxnRunner, txnRequest, txnRunner } from "./txn.ts";
-import { CodecByKey, type Schemas, type TypedKeysClient } from "./typed-keys.ts";
-import { View, type ViewOptions } from "./view.ts";
-import { type WatchEvent, Watcher, type WatchOptions } from "./watch.ts";
-import { WatchHub } from "./watch-hub.ts";
+} from "./kv/results.ts";
+import { op, TxnBuilder, type TxnRunner, txnRequest, txnRunner } from "./kv/txn.ts";
+import { type Lease, LeaseClient, type LeaseOptions } from "./leases/lease.ts";
+import { unchangedIfInTime, withHeadroom } from "./leases/sliding-ttl.ts";
+import { checkOneLease, hasTtl, TtlWriter } from "./leases/time-to-live.ts";
+import { CALL_OPTIONS } from "./option-names.ts";
+import { Endpoints } from "./transports/endpoints.ts";
+import { Caller, type CallerOptions } from "./transports/retrying-caller.ts";
+import type { Credentials } from "./transports/tokens.ts";
+import type { Embedding, Transport } from "./transports/transport.ts";
+import { bytes, type Codec, utf8 } from "./values/codec.ts";
+import { Coding, type KeyInput, type KeyValue, type ValueInput, verbatim } from "./values/coding.ts";
+import { CodecByKey, type Schemas, type TypedKeysClient } from "./values/typed-keys.ts";
+import { View, type ViewOptions } from "./watches/view.ts";
+import { type WatchEvent, Watcher, type WatchOptions } from "./watches/watch.ts";
+import { WatchHub } from "./watches/watch-hub.ts";
 
 export interface ClientOptions {
   /**

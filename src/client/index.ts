@@ -4,10 +4,10 @@ import type { Clock } from "../base/clock.ts";
 import { checkOptions, TLS_OPTIONS } from "./checked-options.ts";
 import { clientOver, type EtcdClient } from "./client.ts";
 import type { CallOptions } from "./deadline.ts";
-import { httpJson } from "./http.ts";
-import type { ClientTls } from "./tls.ts";
-import type { Credentials } from "./tokens.ts";
-import type { Transport } from "./transport.ts";
+import { httpJson } from "./transports/http.ts";
+import type { ClientTls } from "./transports/tls.ts";
+import type { Credentials } from "./transports/tokens.ts";
+import type { Transport } from "./transports/transport.ts";
 import { withSecret } from "./with-secret.ts";
 
 export { CompactedError, RpcError, type RpcErrorReason } from "../api/index.ts";
@@ -17,9 +17,6 @@ export type { LimitSetting, PrefixLimit } from "../base/prefix-limit.ts";
 export type { AlarmName, KeyChoice, MemberCallOptions, PermissionName, UsageOptions } from "./admin.ts";
 export { AuthClient, ClusterClient, MaintenanceClient } from "./admin.ts";
 export { EtcdClient } from "./client.ts";
-export { bytes, type Codec, type CodecOption, json, utf8 } from "./codec.ts";
-export type { KeyInfo, KeyInput, KeySelection, KeyValue, ValueInput } from "./coding.ts";
-export type { CursorOptions, Page } from "./cursor-page.ts";
 export type { CallOptions } from "./deadline.ts";
 export {
   BadAnswerError,
@@ -34,26 +31,12 @@ export {
   UnavailableError,
   UndecodableError,
 } from "./errors.ts";
-export type { DeletedPair } from "./history.ts";
-export { type Fetch, type HttpJsonOptions, httpJson } from "./http.ts";
 export type { LeaseInput, MemberInput } from "./ids.ts";
-export type { LocalMember, LocalServices } from "./in-process.ts";
-/** @internal */
-export { inProcess } from "./in-process.ts";
-export type { Instant } from "./instant.ts";
-export { type KeyPart, type KeyPath, keyPath } from "./key-path.ts";
-export { type GrantOptions, Lease, LeaseClient, type LeaseEnd, LeaseLostError, type LeaseOptions, type TimeToLive } from "./lease.ts";
-export { type LocalClientOptions, localClient } from "./local.ts";
-/** @internal */
-export { checkValue, choice, FLAG, OptionNames } from "./option-names.ts";
-export type { PageOptions } from "./pages.ts";
-export type { Usage, UsageReport } from "./prefix-usage.ts";
-export type { DeleteOptions, GetOptions, PutOptions, RangeOptions, SortBy } from "./requests.ts";
-export type { DeleteResult, KeysResult, PutResult, RangeResult, ResponseHeader } from "./results.ts";
-export type { InputOf, OutputOf, StandardSchema } from "./schema.ts";
-export { CertificateError, type ClientTls } from "./tls.ts";
-export type { Credentials } from "./tokens.ts";
-export type { CallContext, Channel, Transport, WatchSession } from "./transport.ts";
+export type { CursorOptions, Page } from "./kv/cursor-page.ts";
+export type { DeletedPair } from "./kv/history.ts";
+export type { PageOptions } from "./kv/pages.ts";
+export type { DeleteOptions, GetOptions, PutOptions, RangeOptions, SortBy } from "./kv/requests.ts";
+export type { DeleteResult, KeysResult, PutResult, RangeResult, ResponseHeader } from "./kv/results.ts";
 export {
   type Compare,
   compare,
@@ -64,10 +47,35 @@ export {
   type Relation,
   type TxnBuilder,
   type TxnResult,
-} from "./txn.ts";
-export type { Schemas, TypedKeysClient, TypedKeysView } from "./typed-keys.ts";
-export { View, type ViewChange, type ViewOptions } from "./view.ts";
-export { type DeleteEvent, type PutEvent, type WatchBatch, type WatchEvent, Watcher, type WatchOptions } from "./watch.ts";
+} from "./kv/txn.ts";
+export {
+  type GrantOptions,
+  Lease,
+  LeaseClient,
+  type LeaseEnd,
+  LeaseLostError,
+  type LeaseOptions,
+  type TimeToLive,
+} from "./leases/lease.ts";
+export { type LocalClientOptions, localClient } from "./local.ts";
+/** @internal */
+export { checkValue, choice, FLAG, OptionNames } from "./option-names.ts";
+export type { Usage, UsageReport } from "./prefix-usage.ts";
+export { type Fetch, type HttpJsonOptions, httpJson } from "./transports/http.ts";
+export type { LocalMember, LocalServices } from "./transports/in-process.ts";
+/** @internal */
+export { inProcess } from "./transports/in-process.ts";
+export { CertificateError, type ClientTls } from "./transports/tls.ts";
+export type { Credentials } from "./transports/tokens.ts";
+export type { CallContext, Channel, Transport, WatchSession } from "./transports/transport.ts";
+export { bytes, type Codec, type CodecOption, json, utf8 } from "./values/codec.ts";
+export type { KeyInfo, KeyInput, KeySelection, KeyValue, ValueInput } from "./values/coding.ts";
+export type { Instant } from "./values/instant.ts";
+export { type KeyPart, type KeyPath, keyPath } from "./values/key-path.ts";
+export type { InputOf, OutputOf, StandardSchema } from "./values/schema.ts";
+export type { Schemas, TypedKeysClient, TypedKeysView } from "./values/typed-keys.ts";
+export { View, type ViewChange, type ViewOptions } from "./watches/view.ts";
+export { type DeleteEvent, type PutEvent, type WatchBatch, type WatchEvent, Watcher, type WatchOptions } from "./watches/watch.ts";
 
 export interface ConnectOptions {
   /**

@@ -2,9 +2,9 @@
 
 import type { Clock } from "../base/clock.ts";
 import { clientOver, type EtcdClient } from "./client.ts";
-import { inProcess, type LocalMember } from "./in-process.ts";
 import { OptionNames } from "./option-names.ts";
-import type { Credentials } from "./tokens.ts";
+import { inProcess, type LocalMember } from "./transports/in-process.ts";
+import type { Credentials } from "./transports/tokens.ts";
 
 export interface LocalClientOptions {
   /** For a started member, pass `{ name, services: () => server.services }`. */

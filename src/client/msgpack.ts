@@ -7,12 +7,12 @@
 import { Packr } from "msgpackr/pack";
 import { utf8Bytes } from "../base/bytes/bytes.ts";
 import { isError } from "../base/is-error.ts";
-import type { Codec } from "./codec.ts";
 import { InvalidUseError } from "./errors.ts";
-import { isPlain, typeName } from "./fingerprint.ts";
-import { isStandardSchema, type StandardSchema } from "./schema.ts";
-import { setFormat } from "./stored-format.ts";
-import { withSchema } from "./validation.ts";
+import type { Codec } from "./values/codec.ts";
+import { isPlain, typeName } from "./values/fingerprint.ts";
+import { isStandardSchema, type StandardSchema } from "./values/schema.ts";
+import { setFormat } from "./values/stored-format.ts";
+import { withSchema } from "./values/validation.ts";
 
 /**
  * A MessagePack codec that keeps dates, maps, sets, typed arrays, bigints and cyclic objects. It

@@ -1,7 +1,7 @@
 /** The `secret` option. The build for browsers replaces this file. */
 import { readSecrets } from "../base/net/cluster-secret.ts";
 import { InvalidUseError } from "./errors.ts";
-import type { ClientTls } from "./tls.ts";
+import type { ClientTls } from "./transports/tls.ts";
 
 interface Destination {
   readonly endpoints: readonly string[];

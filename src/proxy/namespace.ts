@@ -1,7 +1,7 @@
 /** `--namespace`: adds a prefix to the keys in requests and strips it from responses. */
 import * as api from "../api/index.ts";
 import { concatBytes, EMPTY_BYTES } from "../base/bytes/bytes.ts";
-import { prefixEnd } from "../client/coding.ts";
+import { prefixEnd } from "../client/values/coding.ts";
 
 /** A key range with the prefix applied. */
 export interface UpstreamRange {

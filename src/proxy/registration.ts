@@ -8,8 +8,8 @@ import { pause } from "../base/async/waiting.ts";
 import type { Clock } from "../base/clock.ts";
 import type { Logger } from "../base/logger.ts";
 import type { EtcdClient } from "../client/client.ts";
-import type { Lease } from "../client/lease.ts";
-import type { View } from "../client/view.ts";
+import type { Lease } from "../client/leases/lease.ts";
+import type { View } from "../client/watches/view.ts";
 import type { ProxyMember } from "./cluster.ts";
 
 export interface RegistrationOptions {

@@ -8,12 +8,12 @@ import { isRpcError, rpcError } from "../api/rpc-errors.ts";
 import { pause } from "../base/async/waiting.ts";
 import type { Clock } from "../base/clock.ts";
 import { EtcdError, GrpcCode } from "../base/errors.ts";
-import { Endpoints } from "../client/endpoints.ts";
 import { canceledError, type UnavailableError } from "../client/errors.ts";
 import { type DuplexCall, GrpcChannel } from "../client/grpc/grpc-channel.ts";
-import { Caller } from "../client/retrying-caller.ts";
-import { isCertificateRefused } from "../client/tls.ts";
-import { WatchHub } from "../client/watch-hub.ts";
+import { Endpoints } from "../client/transports/endpoints.ts";
+import { Caller } from "../client/transports/retrying-caller.ts";
+import { isCertificateRefused } from "../client/transports/tls.ts";
+import { WatchHub } from "../client/watches/watch-hub.ts";
 import { type Address, addressOf, CLIENT_PORT, type ConnectionOptions } from "../net/grpc-client/index.ts";
 import type { CallContext } from "../server/index.ts";
 

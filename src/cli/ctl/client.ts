@@ -7,7 +7,7 @@ import * as api from "../../api/index.ts";
 import { GrpcCode } from "../../base/errors.ts";
 import { clientOver, type EtcdClient } from "../../client/client.ts";
 import { type CallOptions, Deadline } from "../../client/deadline.ts";
-import { RawWatch, type RawWatchOptions } from "../../client/raw-watch.ts";
+import { RawWatch, type RawWatchOptions } from "../../client/watches/raw-watch.ts";
 import type { Credentials } from "./credentials.ts";
 import { type ConnectOptions, channelTo } from "./endpoint.ts";
 import { ContextError, GrpcError, inEtcdctlWords } from "./grpc-error.ts";

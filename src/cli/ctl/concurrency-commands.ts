@@ -7,7 +7,7 @@ import { observeOldest } from "../../client/concurrency/election.ts";
 import { needsNewSession } from "../../client/concurrency/outages.ts";
 import { openSession, type Session } from "../../client/concurrency/session.ts";
 import { linked } from "../../client/deadline.ts";
-import { LeaseLostError } from "../../client/lease.ts";
+import { LeaseLostError } from "../../client/leases/lease.ts";
 import { type Command, ExitError } from "../cobra/command.ts";
 import type { ToolIo } from "../cobra/tool-io.ts";
 import type { Client } from "./client.ts";

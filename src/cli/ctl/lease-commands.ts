@@ -3,7 +3,7 @@
 import { once } from "node:events";
 import * as api from "../../api/index.ts";
 import { isDeadlineExceeded } from "../../client/errors.ts";
-import { Lease, sendKeepAlive } from "../../client/lease.ts";
+import { Lease, sendKeepAlive } from "../../client/leases/lease.ts";
 import { type Command, ExitError } from "../cobra/command.ts";
 import { NumberError, parseInteger } from "../cobra/flags.ts";
 import { quoted } from "../cobra/go-format.ts";

@@ -1,6 +1,6 @@
 /** watch, also with programs to run for events, and interactively with several watches. */
 import * as api from "../../api/index.ts";
-import type { RawWatch } from "../../client/raw-watch.ts";
+import type { RawWatch } from "../../client/watches/raw-watch.ts";
 import { type Command, ExitError } from "../cobra/command.ts";
 import { FlagError, FlagSet, type FlagSpec } from "../cobra/flags.ts";
 import { quoted } from "../cobra/go-format.ts";

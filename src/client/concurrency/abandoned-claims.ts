@@ -5,9 +5,9 @@
  */
 import { utf8Text } from "../../base/bytes/bytes.ts";
 import { EtcdError } from "../../base/errors.ts";
-import { hexLease, type KeyValue } from "../coding.ts";
 import { pause } from "../deadline.ts";
-import { compare, op } from "../txn.ts";
+import { compare, op } from "../kv/txn.ts";
+import { hexLease, type KeyValue } from "../values/coding.ts";
 import { holderIn } from "./candidate-records.ts";
 import { holderInValue, isPredecessor, memberPart } from "./embedded-holder.ts";
 import { despiteOutages } from "./outages.ts";

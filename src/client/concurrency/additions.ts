@@ -9,7 +9,7 @@ import { addAbortListener } from "../../base/async/abort-listeners.ts";
 import { keyStringOf, utf8Bytes, utf8Text } from "../../base/bytes/bytes.ts";
 import { type CallOptions, Deadline } from "../deadline.ts";
 import { BadAnswerError, InvalidUseError } from "../errors.ts";
-import { type Op, op } from "../txn.ts";
+import { type Op, op } from "../kv/txn.ts";
 import { CONFLICT, untilNoConflict, WAITING_MAX } from "./contention.ts";
 import { FairSwap, type Stored } from "./fair-swap.ts";
 import type { RecordClient } from "./records.ts";

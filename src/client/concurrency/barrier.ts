@@ -2,8 +2,8 @@
 
 import type { EtcdClient } from "../client.ts";
 import { type CallOptions, Deadline } from "../deadline.ts";
+import { compare, op } from "../kv/txn.ts";
 import { WAIT_OPTIONS } from "../option-names.ts";
-import { compare, op } from "../txn.ts";
 import { untilDeleted } from "./claim.ts";
 import { BarrierHeldError } from "./errors.ts";
 import { despiteOutages } from "./outages.ts";

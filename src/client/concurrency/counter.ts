@@ -2,11 +2,11 @@
 
 import { utf8Bytes } from "../../base/bytes/bytes.ts";
 import type { EtcdClient } from "../client.ts";
-import { bytes } from "../codec.ts";
 import type { CallOptions } from "../deadline.ts";
 import { InvalidUseError } from "../errors.ts";
 import { describeNumber } from "../ids.ts";
 import { CALL_OPTIONS, OptionNames } from "../option-names.ts";
+import { bytes } from "../values/codec.ts";
 import { addTo, integerIn } from "./additions.ts";
 import type { Stored } from "./fair-swap.ts";
 import { KeyedMutex } from "./keyed-mutex.ts";

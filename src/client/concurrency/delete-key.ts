@@ -1,4 +1,4 @@
-import { type DeleteOp, op } from "../txn.ts";
+import { type DeleteOp, op } from "../kv/txn.ts";
 
 /** Deletes exactly one key. A recipe's key may end in a slash, which `op.delete` alone would check. */
 export function deleteKey(key: string): DeleteOp<string> {

@@ -5,13 +5,13 @@
 
 import { addAbortListener } from "../../base/async/abort-listeners.ts";
 import type { EtcdClient } from "../client.ts";
-import type { KeyValue, ValueInput } from "../coding.ts";
 import { type CallOptions, Deadline, linked } from "../deadline.ts";
 import { canceledError } from "../errors.ts";
 import { stringifiable } from "../ids.ts";
+import { op, type TxnBuilder } from "../kv/txn.ts";
 import { CALL_OPTIONS, SIGNAL_OPTION } from "../option-names.ts";
-import { op, type TxnBuilder } from "../txn.ts";
-import type { View } from "../view.ts";
+import type { KeyValue, ValueInput } from "../values/coding.ts";
+import type { View } from "../watches/view.ts";
 import { recordsOf } from "./candidate-records.ts";
 import { type ClaimQueue, claim, isSessionKey, type LockClaim } from "./claim.ts";
 import { despiteOutages } from "./outages.ts";

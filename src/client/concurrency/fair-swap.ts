@@ -13,7 +13,7 @@ import { equalBytes, keyStringOf } from "../../base/bytes/bytes.ts";
 import type { Clock } from "../../base/clock.ts";
 import { unfakedTimer } from "../clock.ts";
 import { type CallOptions, unlessAborted } from "../deadline.ts";
-import { compare, type Op, op } from "../txn.ts";
+import { compare, type Op, op } from "../kv/txn.ts";
 import type { RecordClient } from "./records.ts";
 
 const LOSSES_BEFORE_TOUCH = 2;

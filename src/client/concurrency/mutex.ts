@@ -4,7 +4,7 @@
  */
 import { rpcError } from "../../api/index.ts";
 import { linked } from "../deadline.ts";
-import type { Op, TxnBuilder } from "../txn.ts";
+import type { Op, TxnBuilder } from "../kv/txn.ts";
 import { type ClaimQueue, claim, isSessionKey, type LockClaim, tryClaim } from "./claim.ts";
 import { LockLostError } from "./errors.ts";
 import type { Session, WaitOptions } from "./session.ts";

@@ -8,7 +8,7 @@
 import { compareBytes, concatBytes } from "../../base/bytes/bytes.ts";
 import type { EtcdClient } from "../client.ts";
 import type { CallOptions } from "../deadline.ts";
-import type { RangeResult } from "../results.ts";
+import type { RangeResult } from "../kv/results.ts";
 
 /** The number of items read at a time, since other consumers may take the first ones. */
 const LOOK_AHEAD = 8;

@@ -3,12 +3,12 @@
 import { equalBytes, keyStringOf, utf8Bytes } from "../../base/bytes/bytes.ts";
 import { EtcdError, GrpcCode } from "../../base/errors.ts";
 import type { EtcdClient } from "../client.ts";
-import type { KeyValue, ValueInput } from "../coding.ts";
 import { type CallOptions, Deadline, pause } from "../deadline.ts";
 import { ClientError, canceledError, InvalidUseError, isDeadlineExceeded, UnavailableError } from "../errors.ts";
 import { describeNumber } from "../ids.ts";
+import { compare, op } from "../kv/txn.ts";
 import { CALL_OPTIONS, OptionNames, WAIT_OPTIONS } from "../option-names.ts";
-import { compare, op } from "../txn.ts";
+import type { KeyValue, ValueInput } from "../values/coding.ts";
 import { CONFLICT, untilNoConflict } from "./contention.ts";
 import { ConnectionMutexes, KeyedMutex } from "./keyed-mutex.ts";
 import { despiteOutages } from "./outages.ts";

@@ -8,7 +8,7 @@ import type { EtcdClient } from "../client.ts";
 import { Deadline, linked, pause, unlessAborted } from "../deadline.ts";
 import { ClosedError, InvalidUseError } from "../errors.ts";
 import { OptionNames, SIGNAL_OPTION } from "../option-names.ts";
-import type { View } from "../view.ts";
+import type { View } from "../watches/view.ts";
 import { needsNewSession } from "./outages.ts";
 import { openSession, type Session, type WaitOptions } from "./session.ts";
 

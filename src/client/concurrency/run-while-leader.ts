@@ -1,11 +1,11 @@
 /** Campaigns in a session of its own, and runs a function while this process leads. */
 
 import type { EtcdClient } from "../client.ts";
-import type { ValueInput } from "../coding.ts";
 import { linked, pause } from "../deadline.ts";
 import { canceledError } from "../errors.ts";
+import type { TxnBuilder } from "../kv/txn.ts";
 import { OptionNames } from "../option-names.ts";
-import type { TxnBuilder } from "../txn.ts";
+import type { ValueInput } from "../values/coding.ts";
 import { warn } from "../warning.ts";
 import { revokePreviousInstance } from "./candidate-records.ts";
 import { campaign } from "./election.ts";

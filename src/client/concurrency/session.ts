@@ -6,14 +6,14 @@
 import { addAbortListener } from "../../base/async/abort-listeners.ts";
 import { EtcdError } from "../../base/errors.ts";
 import type { EtcdClient } from "../client.ts";
-import { hexLease } from "../coding.ts";
 import { type CallOptions, pause } from "../deadline.ts";
 import { EndSignal } from "../end-signal.ts";
 import { InvalidUseError } from "../errors.ts";
 import type { LeaseInput } from "../ids.ts";
-import type { Lease } from "../lease.ts";
+import { compare, op } from "../kv/txn.ts";
+import type { Lease } from "../leases/lease.ts";
 import { CALL_NAMES, OptionNames } from "../option-names.ts";
-import { compare, op } from "../txn.ts";
+import { hexLease } from "../values/coding.ts";
 import { DoubleBarrier } from "./double-barrier.ts";
 import { Election } from "./election.ts";
 import { holderOf } from "./embedded-holder.ts";

@@ -7,18 +7,18 @@
  */
 import { isRpcError, rpcError } from "../../api/index.ts";
 import { bytesOfKey, concatBytes, type KeyString, keyStringOf } from "../../base/bytes/bytes.ts";
-import { SELECTION_NAMES } from "../call-options.ts";
 import type { EtcdClient } from "../client.ts";
-import { bytes, type Codec } from "../codec.ts";
-import { type Coding, isBytes, type KeyInput, type KeyRange, type KeySelection, type KeyValue, type ValueInput } from "../coding.ts";
 import { InvalidUseError } from "../errors.ts";
-import { readMany } from "../many-keys.ts";
+import { SELECTION_NAMES } from "../kv/call-options.ts";
+import { readMany } from "../kv/many-keys.ts";
+import type { RangeOptions } from "../kv/requests.ts";
+import type { RangeResult } from "../kv/results.ts";
+import { type Compare, compare, type Op, op } from "../kv/txn.ts";
 import { OptionNames } from "../option-names.ts";
-import { Readings, readingOf } from "../readings.ts";
-import type { RangeOptions } from "../requests.ts";
-import type { RangeResult } from "../results.ts";
-import { type Compare, compare, type Op, op } from "../txn.ts";
-import { withoutSchema, written } from "../validation.ts";
+import { bytes, type Codec } from "../values/codec.ts";
+import { type Coding, isBytes, type KeyInput, type KeyRange, type KeySelection, type KeyValue, type ValueInput } from "../values/coding.ts";
+import { Readings, readingOf } from "../values/readings.ts";
+import { withoutSchema, written } from "../values/validation.ts";
 import type { Isolation, RangeEntry, Transaction, WriteOptions } from "./stm.ts";
 import { Calls } from "./stm-calls.ts";
 import type { Contested } from "./stm-fairness.ts";

@@ -6,8 +6,8 @@
 import type { DeleteRangeRequest, PutRequest, TxnRequest, TxnResponse } from "../../api/index.ts";
 import { EMPTY_BYTES } from "../../base/bytes/bytes.ts";
 import { builtin } from "../../base/system/builtin.ts";
-import type { KeyRange } from "../coding.ts";
-import type { Caller, Interceptor } from "../retrying-caller.ts";
+import type { Caller, Interceptor } from "../transports/retrying-caller.ts";
+import type { KeyRange } from "../values/coding.ts";
 
 const WRITES_MAX = 10_000;
 

@@ -6,14 +6,14 @@
 
 import { backoffMs } from "../../base/async/backoff.ts";
 import type { EtcdClient } from "../client.ts";
-import type { CodecOption } from "../codec.ts";
-import type { KeyInput, KeySelection, ValueInput } from "../coding.ts";
 import { type CallOptions, Deadline } from "../deadline.ts";
+import type { PutOptions } from "../kv/requests.ts";
+import type { Op } from "../kv/txn.ts";
 import { CALL_NAMES, choice, OptionNames } from "../option-names.ts";
-import type { PutOptions } from "../requests.ts";
-import type { InputOf, OutputOf } from "../schema.ts";
-import type { Op } from "../txn.ts";
-import type { Schemas, TypedKeysClient } from "../typed-keys.ts";
+import type { CodecOption } from "../values/codec.ts";
+import type { KeyInput, KeySelection, ValueInput } from "../values/coding.ts";
+import type { InputOf, OutputOf } from "../values/schema.ts";
+import type { Schemas, TypedKeysClient } from "../values/typed-keys.ts";
 import { StmConflictError } from "./errors.ts";
 import { Attempt, type Committer } from "./stm-attempt.ts";
 import { Fairness } from "./stm-fairness.ts";

@@ -4,7 +4,7 @@ import { rpcError } from "../../api/index.ts";
 import { EtcdError, GrpcCode } from "../../base/errors.ts";
 import type { Failure } from "../../net/grpc-client/index.ts";
 import { BadAnswerError, canceledError, errorOfAnswer, UnavailableError } from "../errors.ts";
-import { certificateErrorOf } from "../tls.ts";
+import { certificateErrorOf } from "../transports/tls.ts";
 
 /** Transient statuses from a proxy that is overloaded or has no healthy backend. */
 const TRANSIENT_STATUS: ReadonlySet<number> = new Set([429, 502, 503, 504]);

@@ -4,7 +4,7 @@ import type { EtcdError } from "../../base/errors.ts";
 import { type Address, Connection, type ConnectionOptions, type Failure, frameOf, type GrpcCall } from "../../net/grpc-client/index.ts";
 import { unlessAborted } from "../deadline.ts";
 import { BadAnswerError, isDeadlineExceeded } from "../errors.ts";
-import type { CallContext, Channel, WatchSession } from "../transport.ts";
+import type { CallContext, Channel, WatchSession } from "../transports/transport.ts";
 import { errorOfFailure } from "./failures.ts";
 
 export class GrpcChannel implements Channel {

@@ -10,11 +10,11 @@ import { TLS_OPTIONS } from "../checked-options.ts";
 import { portableClock } from "../clock.ts";
 import { InvalidUseError } from "../errors.ts";
 import { OptionNames } from "../option-names.ts";
-import type { ClientTls } from "../tls.ts";
-import type { Transport } from "../transport.ts";
+import type { ClientTls } from "../transports/tls.ts";
+import type { Transport } from "../transports/transport.ts";
 import { GrpcChannel } from "./grpc-channel.ts";
 
-export type { ClientTls } from "../tls.ts";
+export type { ClientTls } from "../transports/tls.ts";
 
 export interface GrpcOptions {
   /**

@@ -6,7 +6,7 @@ import { type Event, EventType, type KeyValue } from "../../api/index.ts";
 import { copyBytes, keyStringOf } from "../../base/bytes/bytes.ts";
 import type { EtcdError } from "../../base/errors.ts";
 import type { Revision } from "../../base/ids.ts";
-import type { WatchHandle, WatchHub, WatchSink } from "../../client/watch-hub.ts";
+import type { WatchHandle, WatchHub, WatchSink } from "../../client/watches/watch-hub.ts";
 import { headerOf } from "../../watch/progress.ts";
 import { Selections } from "../../watch/selection.ts";
 import { WatchEvent } from "../../watch/watch-event.ts";

@@ -4,7 +4,7 @@ import { z } from "zod";
 import { EtcdClient } from "../../../src/client/client.ts";
 import { Collection, type RecordBatch } from "../../../src/client/concurrency/index.ts";
 import { op } from "../../../src/client/index.ts";
-import type { Watcher } from "../../../src/client/watch.ts";
+import type { Watcher } from "../../../src/client/watches/watch.ts";
 import { eventually } from "../../support/waiting.ts";
 import { started } from "./collection-setup.ts";
 

@@ -1,4 +1,4 @@
-/** A value with a schema reads back as it was validated: src/client/validation.ts. */
+/** A value with a schema reads back as it was validated: src/client/values/validation.ts. */
 import { randomUUID } from "node:crypto";
 import { inspect } from "node:util";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";

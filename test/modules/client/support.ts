@@ -2,7 +2,6 @@
 
 import { onTestFinished } from "vitest";
 import { grpc } from "../../../src/client/grpc/index.ts";
-import { inProcess } from "../../../src/client/in-process.ts";
 import {
   type CallContext,
   type Channel,
@@ -14,6 +13,7 @@ import {
   UnavailableError,
   type WatchSession,
 } from "../../../src/client/index.ts";
+import { inProcess } from "../../../src/client/transports/in-process.ts";
 import type { TestEtcd } from "../../../src/testing/index.ts";
 
 export interface Way {

@@ -6,7 +6,7 @@ import { expect, it } from "vitest";
 import * as api from "../../../src/api/index.ts";
 import { utf8Bytes } from "../../../src/base/bytes/bytes.ts";
 import { systemClock } from "../../../src/base/system/clock.ts";
-import type { WatchRequestOptions, WatchSink } from "../../../src/client/watch-hub.ts";
+import type { WatchRequestOptions, WatchSink } from "../../../src/client/watches/watch-hub.ts";
 import { Namespace } from "../../../src/proxy/namespace.ts";
 import { createWatchProxy } from "../../../src/proxy/watch/service.ts";
 

@@ -12,7 +12,7 @@ import { silentLogger } from "../../../src/base/logger.ts";
 import { systemClock } from "../../../src/base/system/clock.ts";
 import { parseCommandLine } from "../../../src/cli/flags.ts";
 import { GrpcChannel } from "../../../src/client/grpc/grpc-channel.ts";
-import type { CallContext } from "../../../src/client/transport.ts";
+import type { CallContext } from "../../../src/client/transports/transport.ts";
 import { toConfig } from "../../../src/config/index.ts";
 import { startEtcd } from "../../../src/embed/start-etcd.ts";
 import { addressOf } from "../../../src/net/grpc-client/index.ts";

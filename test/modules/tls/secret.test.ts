@@ -8,7 +8,7 @@ import { silentLogger } from "../../../src/base/logger.ts";
 import { MEMBER_NAME, readSecretFile, readSecrets } from "../../../src/base/net/cluster-secret.ts";
 import { grpc } from "../../../src/client/grpc/index.ts";
 import { type ConnectOptions, createClient } from "../../../src/client/index.ts";
-import { type ClosableFetch, nodeFetch } from "../../../src/client/node-fetch.ts";
+import { type ClosableFetch, nodeFetch } from "../../../src/client/transports/node-fetch.ts";
 import { type EtcdConfig, type EtcdServer, startEtcd } from "../../../src/index.ts";
 import { authoritiesIn, certificatesIn } from "../../../src/net/tls/authorities.ts";
 import { issueClientCertificate } from "../../../src/net/tls/secret/client.ts";

@@ -16,7 +16,7 @@ const SHARED = {
   "src/base/errors.ts": "dist/base/errors.js",
   "src/client/client.ts": "dist/client/client.js",
   "src/client/concurrency/jobs/line-heads.ts": "dist/client/concurrency/jobs/line-heads.js",
-  "src/client/in-process.ts": "dist/client/in-process.js",
+  "src/client/transports/in-process.ts": "dist/client/transports/in-process.js",
 };
 
 export function isInClone(release: Release): boolean {

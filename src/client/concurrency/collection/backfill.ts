@@ -6,7 +6,7 @@ import { isRpcError } from "../../../api/index.ts";
 import { EMPTY_BYTES, utf8Bytes, utf8Text } from "../../../base/bytes/bytes.ts";
 import { Deadline } from "../../deadline.ts";
 import { isDeadlineExceeded } from "../../errors.ts";
-import { op } from "../../txn.ts";
+import { op } from "../../kv/txn.ts";
 import { DuplicateError, IndexNotReadyError } from "../errors.ts";
 import type { WaitOptions } from "../session.ts";
 import { outsideStm } from "../stm-outside.ts";

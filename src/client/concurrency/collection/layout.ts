@@ -26,12 +26,12 @@
  * 4. A record owns few enough keys for one transaction to delete them.
  */
 import { type Format, type Part, StoredIndex } from "../../../base/stored-index.ts";
-import { type Codec, codecIn, json } from "../../codec.ts";
 import { InvalidUseError } from "../../errors.ts";
-import { type KeyPart, keyPath } from "../../key-path.ts";
 import { checkValue, FLAG, OptionNames, shown, type Values } from "../../option-names.ts";
-import { isStandardSchema } from "../../schema.ts";
-import { formatOf } from "../../stored-format.ts";
+import { type Codec, codecIn, json } from "../../values/codec.ts";
+import { type KeyPart, keyPath } from "../../values/key-path.ts";
+import { isStandardSchema } from "../../values/schema.ts";
+import { formatOf } from "../../values/stored-format.ts";
 import { decodeRecord } from "../records.ts";
 import type { CollectionOptions, KeyParts } from "./types.ts";
 

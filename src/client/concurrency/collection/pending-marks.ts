@@ -18,7 +18,7 @@
  *      come later.
  */
 import { EMPTY_BYTES, utf8Bytes } from "../../../base/bytes/bytes.ts";
-import { compare, op } from "../../txn.ts";
+import { compare, op } from "../../kv/txn.ts";
 import { IndexNotReadyError } from "../errors.ts";
 import type { StmScope } from "../stm-scope.ts";
 import { endOf, type Index } from "./layout.ts";

@@ -1,9 +1,9 @@
 /** The part of a write that needs no transaction. */
 import { valueAt } from "../../../base/stored-index.ts";
 import { InvalidUseError } from "../../errors.ts";
-import { typeName } from "../../fingerprint.ts";
-import { keyPath } from "../../key-path.ts";
-import { type Written, withoutSchema, written } from "../../validation.ts";
+import { typeName } from "../../values/fingerprint.ts";
+import { keyPath } from "../../values/key-path.ts";
+import { type Written, withoutSchema, written } from "../../values/validation.ts";
 import { type Index, type Layout, listOf } from "./layout.ts";
 import type { Stored } from "./stored.ts";
 import type { KeyParts } from "./types.ts";

@@ -13,7 +13,7 @@
  */
 import { utf8Bytes } from "../../../base/bytes/bytes.ts";
 import { InvalidUseError } from "../../errors.ts";
-import { counter } from "../../requests.ts";
+import { counter } from "../../kv/requests.ts";
 import { RANGE_KEYS_MAX } from "../stm-attempt.ts";
 import type { RecordWrites } from "./record-writes.ts";
 import { Selection } from "./selection.ts";

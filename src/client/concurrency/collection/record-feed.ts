@@ -10,7 +10,7 @@
  */
 import { CompactedError } from "../../../api/index.ts";
 import { equalBytes } from "../../../base/bytes/bytes.ts";
-import type { WatchEvent, Watcher } from "../../watch.ts";
+import type { WatchEvent, Watcher } from "../../watches/watch.ts";
 import type { RecordClient } from "../records.ts";
 
 export interface RecordWrite {

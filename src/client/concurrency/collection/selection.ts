@@ -15,9 +15,9 @@
  */
 import { type RangeRequest, rpcError, SortOrder } from "../../../api/index.ts";
 import { compareBytes, utf8Bytes } from "../../../base/bytes/bytes.ts";
-import { type CursorPage, readCursorPage } from "../../cursor-page.ts";
-import type { KeysResult } from "../../results.ts";
-import { op } from "../../txn.ts";
+import { type CursorPage, readCursorPage } from "../../kv/cursor-page.ts";
+import type { KeysResult } from "../../kv/results.ts";
+import { op } from "../../kv/txn.ts";
 import type { WaitOptions } from "../session.ts";
 import type { Services } from "./backfill.ts";
 import { isWithin, KeyRange } from "./key-range.ts";

@@ -1,10 +1,10 @@
 /** A collection inside one `stm` attempt. */
 import { InvalidUseError } from "../../errors.ts";
-import { keyPath } from "../../key-path.ts";
+import { checkOneLease } from "../../leases/time-to-live.ts";
 import { FLAG, OptionNames } from "../../option-names.ts";
-import { Readings, readingOf } from "../../readings.ts";
-import { checkOneLease } from "../../time-to-live.ts";
-import { written } from "../../validation.ts";
+import { keyPath } from "../../values/key-path.ts";
+import { Readings, readingOf } from "../../values/readings.ts";
+import { written } from "../../values/validation.ts";
 import { RecordExistsError } from "../errors.ts";
 import type { WriteOptions } from "../stm.ts";
 import type { AnyTransaction } from "../stm-scope.ts";

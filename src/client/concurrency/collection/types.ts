@@ -1,8 +1,8 @@
 /** The public types of a collection. */
-import type { Codec } from "../../codec.ts";
-import type { Instant } from "../../instant.ts";
-import type { KeyPart } from "../../key-path.ts";
-import type { StandardSchema } from "../../schema.ts";
+import type { Codec } from "../../values/codec.ts";
+import type { Instant } from "../../values/instant.ts";
+import type { KeyPart } from "../../values/key-path.ts";
+import type { StandardSchema } from "../../values/schema.ts";
 import type { WaitOptions } from "../session.ts";
 import type { WriteOptions } from "../stm.ts";
 

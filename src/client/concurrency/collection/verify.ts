@@ -7,8 +7,8 @@
  */
 import { isRpcError } from "../../../api/index.ts";
 import { valueAt } from "../../../base/stored-index.ts";
-import { readMany } from "../../many-keys.ts";
-import { op } from "../../txn.ts";
+import { readMany } from "../../kv/many-keys.ts";
+import { op } from "../../kv/txn.ts";
 import { IndexMismatchError } from "../errors.ts";
 import type { WaitOptions } from "../session.ts";
 import { type Index, partsIn } from "./layout.ts";

@@ -2,7 +2,7 @@
 import type { Timer } from "../../../base/clock.ts";
 import type { EtcdClient } from "../../client.ts";
 import { InvalidUseError } from "../../errors.ts";
-import { type Compare, compare, type Op, op } from "../../txn.ts";
+import { type Compare, compare, type Op, op } from "../../kv/txn.ts";
 import { JobLostError } from "../errors.ts";
 import { untilAnswered } from "../outages.ts";
 import { runUntilCommitted, type Transaction } from "../stm.ts";

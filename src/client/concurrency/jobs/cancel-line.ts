@@ -6,9 +6,9 @@
  */
 import { isRpcError } from "../../../api/index.ts";
 import { FOLDERS } from "../../../base/job-folders.ts";
-import type { KeyValue } from "../../coding.ts";
 import type { CallOptions } from "../../deadline.ts";
-import { compare, op, type TxnOp } from "../../txn.ts";
+import { compare, op, type TxnOp } from "../../kv/txn.ts";
+import type { KeyValue } from "../../values/coding.ts";
 import type { QueueLayout, Written } from "./layout.ts";
 import { entriesIn, type JobReader, rangesFor } from "./listing.ts";
 

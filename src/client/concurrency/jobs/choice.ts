@@ -1,5 +1,5 @@
 /** Decides which of the jobs that a worker knows it tries to claim. */
-import type { KeyValue } from "../../coding.ts";
+import type { KeyValue } from "../../values/coding.ts";
 import { isNewRecord, type JobRecord, jobRecord } from "./job-record.ts";
 import type { QueueLayout } from "./layout.ts";
 

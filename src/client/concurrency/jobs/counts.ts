@@ -1,7 +1,7 @@
 /** Counts the jobs of a queue in each state. */
 import { isRpcError } from "../../../api/index.ts";
 import type { CallOptions } from "../../deadline.ts";
-import { op } from "../../txn.ts";
+import { op } from "../../kv/txn.ts";
 import type { RecordClient } from "../records.ts";
 import type { QueueLayout } from "./layout.ts";
 import { endOf, stateRanges } from "./states.ts";

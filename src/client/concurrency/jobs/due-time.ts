@@ -1,6 +1,6 @@
 /** The two ways to say when a job is due. */
 import { InvalidUseError } from "../../errors.ts";
-import { type Instant, instantToDate } from "../../instant.ts";
+import { type Instant, instantToDate } from "../../values/instant.ts";
 import { milliseconds } from "../recipe-input.ts";
 
 /** Times in keys have 15 digits. */

@@ -20,7 +20,7 @@ import { addAbortListener, removeAbortListener } from "../../../base/async/abort
 import { backoffMs } from "../../../base/async/backoff.ts";
 import { pauseUnlessAborted, settlesWithin } from "../../../base/async/waiting.ts";
 import { EMPTY_BYTES } from "../../../base/bytes/bytes.ts";
-import type { KeyValue } from "../../coding.ts";
+import type { KeyValue } from "../../values/coding.ts";
 import { warn } from "../../warning.ts";
 import { untilAnswered } from "../outages.ts";
 import { decodeRecord, encodeRecord, type RecordClient } from "../records.ts";

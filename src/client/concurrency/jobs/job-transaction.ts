@@ -12,10 +12,10 @@
  */
 import { copyBytes } from "../../../base/bytes/bytes.ts";
 import { TextMap } from "../../../base/collections/text-map.ts";
-import type { ValueInput } from "../../coding.ts";
 import { InvalidUseError } from "../../errors.ts";
+import type { Op } from "../../kv/txn.ts";
 import { OptionNames } from "../../option-names.ts";
-import type { Op } from "../../txn.ts";
+import type { ValueInput } from "../../values/coding.ts";
 import { JobRunningError } from "../errors.ts";
 import type { RecordClient } from "../records.ts";
 import { type AnyTransaction, StmScope } from "../stm-scope.ts";

@@ -1,8 +1,8 @@
 /** The options and results of `WorkQueue`. */
 
-import type { ValueInput } from "../../coding.ts";
 import type { CallOptions } from "../../deadline.ts";
-import type { Instant } from "../../instant.ts";
+import type { ValueInput } from "../../values/coding.ts";
+import type { Instant } from "../../values/instant.ts";
 import type { ReplaceOptions } from "../replacement.ts";
 import type { AttemptContext } from "./attempt.ts";
 import type { DueOptions } from "./due-time.ts";

@@ -72,8 +72,8 @@ import {
   sortableTime,
   TIME_DIGITS,
 } from "../../../base/job-folders.ts";
-import { type KeyValue, verbatim } from "../../coding.ts";
-import { type Compare, compare, type Op, op, type TxnOp } from "../../txn.ts";
+import { type Compare, compare, type Op, op, type TxnOp } from "../../kv/txn.ts";
+import { type KeyValue, verbatim } from "../../values/coding.ts";
 import { deleteKey } from "../delete-key.ts";
 import { encodeRecord } from "../records.ts";
 import { type AbortRecord, type ActiveRecord, type DeadRecord, jobRecord, NEW, originOf, type ReadyRecord } from "./job-record.ts";

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { importFaulty } from "../../../../test/support/faulty-code.ts";
-import type { WatchEvent } from "../../watch.ts";
+import type { WatchEvent } from "../../watches/watch.ts";
 import { encodeRecord } from "../records.ts";
 import { NEW } from "./job-record.ts";
 import { QueueLayout } from "./layout.ts";

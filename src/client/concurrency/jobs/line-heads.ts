@@ -18,10 +18,10 @@
  * two `addOp` for one line could not maintain it, and every restore would have to repair it.
  */
 import { sortableTime } from "../../../base/job-folders.ts";
-import type { KeyValue } from "../../coding.ts";
-import type { RangeResult } from "../../results.ts";
-import { type Op, op } from "../../txn.ts";
-import type { WatchEvent } from "../../watch.ts";
+import type { RangeResult } from "../../kv/results.ts";
+import { type Op, op } from "../../kv/txn.ts";
+import type { KeyValue } from "../../values/coding.ts";
+import type { WatchEvent } from "../../watches/watch.ts";
 import { Batcher } from "../batcher.ts";
 import { type Choice, chooseAmong, type Demand, type ReadyJob, readyJob } from "./choice.ts";
 import type { JobRecord } from "./job-record.ts";

@@ -14,9 +14,9 @@
  */
 import { isRpcError } from "../../../api/index.ts";
 import { FOLDERS } from "../../../base/job-folders.ts";
-import type { KeyValue } from "../../coding.ts";
 import type { CallOptions } from "../../deadline.ts";
-import type { ResponseHeader } from "../../results.ts";
+import type { ResponseHeader } from "../../kv/results.ts";
+import type { KeyValue } from "../../values/coding.ts";
 import type { RecordClient } from "../records.ts";
 import { hashOf } from "./choice.ts";
 import type { QueueLayout } from "./layout.ts";

@@ -1,5 +1,5 @@
 /** A worker's view of the jobs with a key. It moves them into their lines, and offers the heads. */
-import type { WatchEvent } from "../../watch.ts";
+import type { WatchEvent } from "../../watches/watch.ts";
 import { untilAnswered } from "../outages.ts";
 import type { RecordClient } from "../records.ts";
 import { type Choice, type Demand, interleave, type ReadyJob } from "./choice.ts";

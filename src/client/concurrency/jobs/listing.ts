@@ -1,8 +1,8 @@
 /** Lists the jobs of a queue by state and by line, at one revision. */
 import type { State } from "../../../base/job-folders.ts";
-import type { KeyValue } from "../../coding.ts";
 import type { CallOptions } from "../../deadline.ts";
-import { op } from "../../txn.ts";
+import { op } from "../../kv/txn.ts";
+import type { KeyValue } from "../../values/coding.ts";
 import type { RecordClient } from "../records.ts";
 import { type DeadRecord, jobRecord } from "./job-record.ts";
 import type { QueueLayout } from "./layout.ts";

@@ -1,8 +1,8 @@
 /** Finds a job by its ID, and changes it unless it has moved meanwhile. */
 import { utf8Text } from "../../../base/bytes/bytes.ts";
-import type { KeyValue } from "../../coding.ts";
 import type { CallOptions } from "../../deadline.ts";
-import { compare, op } from "../../txn.ts";
+import { compare, op } from "../../kv/txn.ts";
+import type { KeyValue } from "../../values/coding.ts";
 import type { RecordClient } from "../records.ts";
 import type { QueueLayout, Writes } from "./layout.ts";
 

@@ -3,9 +3,9 @@
 import { isRpcError } from "../../../api/index.ts";
 import { EMPTY_BYTES, utf8Bytes } from "../../../base/bytes/bytes.ts";
 import { QUEUE_KEYS } from "../../../base/job-folders.ts";
-import type { KeyValue } from "../../coding.ts";
 import type { CallOptions } from "../../deadline.ts";
-import { type Compare, compare, type Op, op, type PutOp, type TxnOp } from "../../txn.ts";
+import { type Compare, compare, type Op, op, type PutOp, type TxnOp } from "../../kv/txn.ts";
+import type { KeyValue } from "../../values/coding.ts";
 import { Batcher } from "../batcher.ts";
 import { Counter } from "../counter.ts";
 import { deleteKey } from "../delete-key.ts";

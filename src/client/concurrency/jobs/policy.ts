@@ -2,7 +2,7 @@
 
 import { backoffMs } from "../../../base/async/backoff.ts";
 import type { Clock } from "../../../base/clock.ts";
-import type { Op } from "../../txn.ts";
+import type { Op } from "../../kv/txn.ts";
 import { warn } from "../../warning.ts";
 import { deleteKey } from "../delete-key.ts";
 import { callback, integer, milliseconds } from "../recipe-input.ts";

@@ -1,7 +1,7 @@
 import { expect, it } from "vitest";
 import type { Clock } from "../../../base/clock.ts";
 import { systemClock } from "../../../base/system/clock.ts";
-import type { Lease } from "../../lease.ts";
+import type { Lease } from "../../leases/lease.ts";
 import { processStateOf } from "./process-state.ts";
 
 it("clients with separate system clocks share the state of their process", () => {

@@ -1,7 +1,7 @@
 import * as fc from "fast-check";
 import { expect, it } from "vitest";
 import { amount } from "../../../../test/support/amounts.ts";
-import type { KeyValue } from "../../coding.ts";
+import type { KeyValue } from "../../values/coding.ts";
 import type { Demand } from "./choice.ts";
 import { QueueLayout } from "./layout.ts";
 import { ReadyWindow, WINDOW_SIZE } from "./ready-window.ts";

@@ -2,7 +2,7 @@
  * A worker's copy of the front of a queue. Polling the range instead would be slow, because a range
  * request steps over every deleted key that has not been compacted.
  */
-import type { KeyValue } from "../../coding.ts";
+import type { KeyValue } from "../../values/coding.ts";
 import { type Choice, chooseAmong, type Demand, type ReadyJob, readyJob } from "./choice.ts";
 import type { JobRecord } from "./job-record.ts";
 import type { QueueLayout } from "./layout.ts";

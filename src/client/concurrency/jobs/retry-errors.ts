@@ -1,6 +1,7 @@
 /** The errors with which a handler decides about its retry. */
-import type { Instant } from "../../instant.ts";
+
 import { OptionNames } from "../../option-names.ts";
+import type { Instant } from "../../values/instant.ts";
 import { flag } from "../recipe-input.ts";
 import { type DueOptions, requiredDueTime } from "./due-time.ts";
 import { propertyOf } from "./error-text.ts";

@@ -9,7 +9,7 @@
 import type { Clock } from "../../../base/clock.ts";
 import { nextIteration } from "../../clock.ts";
 import { Deadline } from "../../deadline.ts";
-import type { Lease } from "../../lease.ts";
+import type { Lease } from "../../leases/lease.ts";
 import { despiteOutages } from "../outages.ts";
 
 /** After the handlers have computed for this long, the event loop runs. */

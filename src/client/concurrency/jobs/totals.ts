@@ -4,7 +4,7 @@
  */
 import type { Timer } from "../../../base/clock.ts";
 import { QUEUE_KEYS } from "../../../base/job-folders.ts";
-import { compare, op } from "../../txn.ts";
+import { compare, op } from "../../kv/txn.ts";
 import { CONFLICT, untilNoConflict } from "../contention.ts";
 import { decodeRecord, encodeRecord, type RecordClient } from "../records.ts";
 import type { QueueLayout } from "./layout.ts";

@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import type { KeyValue } from "../../coding.ts";
+import type { KeyValue } from "../../values/coding.ts";
 import { encodeRecord } from "../records.ts";
 import { NEW } from "./job-record.ts";
 import { QueueLayout } from "./layout.ts";

@@ -10,7 +10,7 @@
  * An import into many lines fills that memory, and makes a round long. The newest backlogs are
  * therefore always remembered, and get a share of each batch.
  */
-import type { KeyValue } from "../../coding.ts";
+import type { KeyValue } from "../../values/coding.ts";
 import { hashOf, type ReadyJob, readyJob } from "./choice.ts";
 import type { QueueLayout } from "./layout.ts";
 import { ReadyWindow } from "./ready-window.ts";

@@ -2,12 +2,12 @@
 import { isRpcError } from "../../../api/index.ts";
 import { copyBytes, EMPTY_BYTES } from "../../../base/bytes/bytes.ts";
 import type { EtcdClient } from "../../client.ts";
-import { type ValueInput, verbatim } from "../../coding.ts";
 import { type CallOptions, Deadline } from "../../deadline.ts";
 import { InvalidUseError } from "../../errors.ts";
+import { compare, type Op, op } from "../../kv/txn.ts";
+import { vetoed } from "../../kv/txn-veto.ts";
 import { CALL_NAMES, CALL_OPTIONS, OptionNames, WAIT_NAMES } from "../../option-names.ts";
-import { compare, type Op, op } from "../../txn.ts";
-import { vetoed } from "../../txn-veto.ts";
+import { type ValueInput, verbatim } from "../../values/coding.ts";
 import { JobExistsError, QueueFullError } from "../errors.ts";
 import { callback, integer, milliseconds, oneOf, prefixOf } from "../recipe-input.ts";
 import { encodeRecord, type RecordClient } from "../records.ts";

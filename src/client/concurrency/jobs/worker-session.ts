@@ -10,11 +10,11 @@
 import { pauseUnlessAborted, soon } from "../../../base/async/waiting.ts";
 import type { Timer } from "../../../base/clock.ts";
 import type { EtcdClient } from "../../client.ts";
-import type { KeyValue } from "../../coding.ts";
 import { type CallOptions, linked } from "../../deadline.ts";
-import { LeaseLostError } from "../../lease.ts";
-import { op } from "../../txn.ts";
-import type { WatchEvent } from "../../watch.ts";
+import { op } from "../../kv/txn.ts";
+import { LeaseLostError } from "../../leases/lease.ts";
+import type { KeyValue } from "../../values/coding.ts";
+import type { WatchEvent } from "../../watches/watch.ts";
 import { JobLostError } from "../errors.ts";
 import { untilAnswered } from "../outages.ts";
 import { decodeRecord, encodeRecord, type RecordClient } from "../records.ts";

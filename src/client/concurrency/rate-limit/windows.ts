@@ -7,8 +7,8 @@
  */
 import type { EtcdClient } from "../../client.ts";
 import { type CallOptions, Deadline } from "../../deadline.ts";
-import { ExpiringLeases, type Lifetime } from "../../expiring-leases.ts";
-import { type Op, op } from "../../txn.ts";
+import { type Op, op } from "../../kv/txn.ts";
+import { ExpiringLeases, type Lifetime } from "../../leases/expiring-leases.ts";
 import { Batcher } from "../batcher.ts";
 import { CONFLICT, untilNoConflict } from "../contention.ts";
 import { FairSwap } from "../fair-swap.ts";

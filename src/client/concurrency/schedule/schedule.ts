@@ -1,11 +1,11 @@
 /** Cron jobs that run once per cluster. Each run is a job in a work queue of its own. */
 
 import type { EtcdClient } from "../../client.ts";
-import { verbatim } from "../../coding.ts";
 import type { CallOptions } from "../../deadline.ts";
 import { ClosedError, InvalidUseError } from "../../errors.ts";
+import { type Op, op } from "../../kv/txn.ts";
 import { CALL_OPTIONS, OptionNames } from "../../option-names.ts";
-import { type Op, op } from "../../txn.ts";
+import { verbatim } from "../../values/coding.ts";
 import { deleteKey } from "../delete-key.ts";
 import type { AttemptContext } from "../jobs/attempt.ts";
 import { type CloseOptions, Dispatcher, type Worker } from "../jobs/dispatcher.ts";

@@ -1,6 +1,6 @@
 /** Requests to one replica: to its application, and to its member's JSON gateway. None is retried. */
 
-import { type ClosableFetch, nodeFetch } from "../../../../src/client/node-fetch.ts";
+import { type ClosableFetch, nodeFetch } from "../../../../src/client/transports/node-fetch.ts";
 
 const TIMEOUT_MS = 30_000;
 export const ROOT_USER = { name: "root", password: "secret" } as const;

@@ -4,7 +4,7 @@
  * permissions, the read-only mode and the audit log apply as to any other write.
  */
 import { EMPTY_BYTES, type KeyString } from "../../../../base/bytes/bytes.ts";
-import { op } from "../../../../client/txn.ts";
+import { op } from "../../../../client/kv/txn.ts";
 import type { KnownChange } from "../../../../mvcc/index.ts";
 import { JOB_ACTIONS, type JobAction, type JobState, type JobTxnResponse } from "../../../ui/contract.ts";
 import { notBefore } from "../browse.ts";

@@ -1,6 +1,6 @@
 /** Converts the writes of the client's `QueueLayout` to the JSON form of `/v3/kv/txn`. */
 import { base64Text, type KeyString } from "../../../../base/bytes/bytes.ts";
-import type { Compare, DeleteOp, Op, PutOp } from "../../../../client/txn.ts";
+import type { Compare, DeleteOp, Op, PutOp } from "../../../../client/kv/txn.ts";
 import type { KnownChange } from "../../../../mvcc/index.ts";
 import { encoded } from "../request.ts";
 
