@@ -213,10 +213,7 @@ const TABLE: Readonly<Record<string, Readonly<Record<string, "all" | "types" | "
     jobs: "entry",
     transports: "all",
     "console/ui": ["src/console/ui/contract.ts"],
-    client: [
-      ...["cancel-line", "job-record", "layout", "states"].map((file) => `src/client/concurrency/jobs/${file}.ts`),
-      "src/client/kv/txn.ts",
-    ],
+    client: [...["cancel-line", "job-record", "layout", "states"].map((file) => `src/client/jobs/${file}.ts`), "src/client/kv/txn.ts"],
   },
   client: { base: "all", api: "all", "grpc-client": "entry", tls: "entry" },
   proxy: {

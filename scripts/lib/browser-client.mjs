@@ -6,7 +6,7 @@ import { cpSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:f
 import { join } from "node:path";
 
 /** The last one gets its own file, so that a page without schedules does not include croner. */
-const ENTRIES = ["client/index.js", "client/concurrency/index.js", "client/msgpack.js", "client/concurrency/schedule/timetable.js"];
+const ENTRIES = ["client/index.js", "client/concurrency/index.js", "client/msgpack.js", "client/schedules/timetable.js"];
 
 const JSON_ONLY =
   'const jsonOnly = () => { throw new Error("the client for browsers has no binary messages: use holdfast/client for Node"); };\n';

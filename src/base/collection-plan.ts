@@ -1,6 +1,6 @@
 /**
  * Plans a write to a collection's keys for the console and `restore-prefix`, which have no schema.
- * client/concurrency/collection/layout.ts describes the keys. Keys and values have one character
+ * client/collections/layout.ts describes the keys. Keys and values have one character
  * per byte, and keys may begin with a client's namespace.
  *
  * Invariants:

@@ -1,7 +1,7 @@
 /**
  * The folders that hold the state of a work queue's jobs. The client, the member's metrics and
  * admission control, the console and `restore-prefix` all read this table.
- * `client/concurrency/jobs/layout.ts` describes how a job moves between the folders.
+ * `client/jobs/layout.ts` describes how a job moves between the folders.
  */
 
 export type State = "active" | "dead" | "delayed" | "waiting";

@@ -1,7 +1,7 @@
 /**
  * What `restore-prefix` and the console bring back: data, but neither ownership nor finished work.
  * Keys have one character per byte, and may begin with a client's namespace. The keys of a job are
- * described in client/concurrency/jobs/layout.ts.
+ * described in client/jobs/layout.ts.
  */
 import { TextMap } from "./collections/text-map.ts";
 import { asLine, FOLDERS, folderNamed, isReady, type JobFolder, placeAt, QUEUE_KEYS, sortableTime } from "./job-folders.ts";

@@ -1,6 +1,6 @@
 import type { Mutant } from "./mutant.ts";
 
-const FOLDER = "src/client/concurrency/collection";
+const FOLDER = "src/client/collections";
 
 export const COLLECTION_MUTANTS: readonly Mutant[] = [
   {
@@ -42,7 +42,7 @@ export const COLLECTION_MUTANTS: readonly Mutant[] = [
   {
     name: "concurrent-puts-of-a-transaction-overlap",
     breaks: "the concurrent puts of one transaction see each other",
-    edits: [{ file: "src/client/concurrency/stm-calls.ts", from: "this.#last = result;", to: "" }],
+    edits: [{ file: "src/client/stm/stm-calls.ts", from: "this.#last = result;", to: "" }],
   },
   {
     name: "read-trusts-a-stale-entry",

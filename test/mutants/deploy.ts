@@ -7,12 +7,12 @@ export const DEPLOY_MUTANTS: readonly Mutant[] = [
   {
     name: "deploy-jobs-start-together",
     breaks: "a busy worker keeps its jobs",
-    edits: [{ file: "src/client/concurrency/jobs/worker-session.ts", from: "await this.#shared.starts.wait();", to: "" }],
+    edits: [{ file: "src/client/jobs/worker-session.ts", from: "await this.#shared.starts.wait();", to: "" }],
   },
   {
     name: "deploy-poison-not-isolated",
     breaks: "a job that crashes its process makes no other a dead letter",
-    edits: [{ file: "src/client/concurrency/jobs/choice.ts", from: "isNewRecord(value) ?", to: "true ?" }],
+    edits: [{ file: "src/client/jobs/choice.ts", from: "isNewRecord(value) ?", to: "true ?" }],
   },
   {
     name: "deploy-producers-fill-quota",
@@ -22,9 +22,7 @@ export const DEPLOY_MUTANTS: readonly Mutant[] = [
   {
     name: "deploy-canary-keeps-cron",
     breaks: "the expression of the running code applies",
-    edits: [
-      { file: "src/client/concurrency/schedule/definition.ts", from: "if (isHeld && (!isNew || before.includes(own)))", to: "if (!isNew)" },
-    ],
+    edits: [{ file: "src/client/schedules/definition.ts", from: "if (isHeld && (!isNew || before.includes(own)))", to: "if (!isNew)" }],
   },
   {
     name: "deploy-joins-any-service",

@@ -53,7 +53,7 @@ const GROUPS: readonly MutantGroup[] = [
   { mutants: [...WATCH_MUTANTS, ...BACKLOG_MUTANTS], file: "test/mutants/watch.ts", tests: "test/modules/watch" },
   { mutants: MEMORY_MUTANTS, file: "test/mutants/memory.ts", tests: "src/base/async src/server/space" },
   { mutants: SCHEDULER_MUTANTS, file: "test/mutants/scheduler.ts", tests: "src/base/scheduler src/transports" },
-  { mutants: JOB_MUTANTS, file: "test/mutants/jobs.ts", tests: "test/suites/recipes src/client/concurrency/jobs" },
+  { mutants: JOB_MUTANTS, file: "test/mutants/jobs.ts", tests: "test/suites/recipes src/client/jobs" },
   { mutants: RECIPE_MUTANTS, file: "test/mutants/recipes.ts", tests: "test/suites/recipes/healthy-bodies.test.ts" },
   { mutants: COLLECTION_MUTANTS, file: "test/mutants/collections.ts", tests: "test/suites/recipes/collections.test.ts" },
   { mutants: LIMIT_MUTANTS, file: "test/mutants/limits.ts", tests: "test/chaos/sim/limits.test.ts" },

@@ -1,6 +1,6 @@
 import type { Mutant } from "./mutant.ts";
 
-const JOBS = "src/client/concurrency/jobs";
+const JOBS = "src/client/jobs";
 
 export const JOB_MUTANTS: readonly Mutant[] = [
   {

@@ -11,7 +11,7 @@ export const RECIPE_MUTANTS: readonly Mutant[] = [
   {
     name: "timeout-interrupts-removal",
     breaks: "a dequeue on a healthy cluster loses no item",
-    edits: [{ file: "src/client/concurrency/queue.ts", from: "await removal.commit()", to: "await removal.commit({ signal })" }],
+    edits: [{ file: "src/client/queues/queue.ts", from: "await removal.commit()", to: "await removal.commit({ signal })" }],
   },
   {
     name: "starving-client-never-touches",
@@ -21,6 +21,6 @@ export const RECIPE_MUTANTS: readonly Mutant[] = [
   {
     name: "starving-stm-never-touches",
     breaks: "an stm call on a follower gets its share of a contended key",
-    edits: [{ file: "src/client/concurrency/stm-fairness.ts", from: "this.#losses += 1;", to: "" }],
+    edits: [{ file: "src/client/stm/stm-fairness.ts", from: "this.#losses += 1;", to: "" }],
   },
 ];

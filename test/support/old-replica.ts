@@ -6,8 +6,8 @@
 import { EMPTY_BYTES, utf8Bytes, utf8Text } from "../../src/base/bytes/bytes.ts";
 import { DuplicateError, stm } from "../../src/client/concurrency/index.ts";
 import type { RecordClient } from "../../src/client/concurrency/records.ts";
-import { StmScope } from "../../src/client/concurrency/stm-scope.ts";
 import { bytes, type EtcdClient, keyPath } from "../../src/client/index.ts";
+import { StmScope } from "../../src/client/stm/stm-scope.ts";
 
 export class OldReplica<T extends { readonly id: number }> {
   readonly #client: RecordClient;

@@ -1,6 +1,6 @@
 /**
  * Counts the work queues and schedules in the store, for the metrics and the console's header.
- * `src/client/concurrency/jobs/layout.ts` describes their keys.
+ * `src/client/jobs/layout.ts` describes their keys.
  */
 import { settlesWithin } from "../../base/async/waiting.ts";
 import { bytesOfKey, type KeyString, utf8Text } from "../../base/bytes/bytes.ts";

@@ -2,12 +2,12 @@
 import { once } from "node:events";
 import * as api from "../../api/index.ts";
 import { addAbortListener, removeAbortListener } from "../../base/async/abort-listeners.ts";
-import { claim, type LockClaim } from "../../client/concurrency/claim.ts";
-import { observeOldest } from "../../client/concurrency/election.ts";
 import { needsNewSession } from "../../client/concurrency/outages.ts";
 import { openSession, type Session } from "../../client/concurrency/session.ts";
 import { linked } from "../../client/deadline.ts";
 import { LeaseLostError } from "../../client/leases/lease.ts";
+import { claim, type LockClaim } from "../../client/locks/claim.ts";
+import { observeOldest } from "../../client/locks/election.ts";
 import { type Command, ExitError } from "../cobra/command.ts";
 import type { ToolIo } from "../cobra/tool-io.ts";
 import type { Client } from "./client.ts";

@@ -1,7 +1,7 @@
 import { RpcError } from "../../api/index.ts";
 import { GrpcCode } from "../../base/errors.ts";
+import type { KeyParts } from "../collections/types.ts";
 import { ClientError } from "../errors.ts";
-import type { KeyParts } from "./collection/types.ts";
 
 /**
  * The lock or leadership is no longer held, because its lease ended or its key was deleted. Guarded

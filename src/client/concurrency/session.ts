@@ -12,14 +12,14 @@ import { InvalidUseError } from "../errors.ts";
 import type { LeaseInput } from "../ids.ts";
 import { compare, op } from "../kv/txn.ts";
 import type { Lease } from "../leases/lease.ts";
+import { DoubleBarrier } from "../locks/double-barrier.ts";
+import { Election } from "../locks/election.ts";
+import { holderOf } from "../locks/embedded-holder.ts";
+import { type LockContext, Mutex } from "../locks/mutex.ts";
+import { RwMutex } from "../locks/rw-mutex.ts";
 import { CALL_NAMES, OptionNames } from "../option-names.ts";
 import { hexLease } from "../values/coding.ts";
-import { DoubleBarrier } from "./double-barrier.ts";
-import { Election } from "./election.ts";
-import { holderOf } from "./embedded-holder.ts";
 import { KeyedMutex } from "./keyed-mutex.ts";
-import { type LockContext, Mutex } from "./mutex.ts";
-import { RwMutex } from "./rw-mutex.ts";
 
 export interface SessionOptions extends CallOptions {
   /**

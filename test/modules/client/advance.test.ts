@@ -3,7 +3,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { describe, expect, it } from "vitest";
 import { openSession, ServiceRegistry, schedule, WorkQueue } from "../../../src/client/concurrency/index.ts";
-import { StallLimit } from "../../../src/client/concurrency/jobs/stall-limit.ts";
+import { StallLimit } from "../../../src/client/jobs/stall-limit.ts";
 import { startEtcd } from "../../../src/index.ts";
 import { startTestCluster, startTestEtcd, VirtualClock } from "../../../src/testing/index.ts";
 import { failureOf } from "./support.ts";

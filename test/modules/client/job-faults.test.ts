@@ -2,8 +2,8 @@
 import { afterEach, describe, expect, it, vi } from "vitest";
 import type { Clock } from "../../../src/base/clock.ts";
 import { type Job, QueueFullError, WorkQueue } from "../../../src/client/concurrency/index.ts";
-import { StallLimit } from "../../../src/client/concurrency/jobs/stall-limit.ts";
 import { type EtcdClient, op } from "../../../src/client/index.ts";
+import { StallLimit } from "../../../src/client/jobs/stall-limit.ts";
 import { type FaultRun, faultRun, startTestEtcd } from "../../../src/testing/index.ts";
 import { eventually } from "../../support/waiting.ts";
 

@@ -1,8 +1,8 @@
 /** Jobs that run one at a time for each key. */
 import { describe, expect, it, vi } from "vitest";
 import { WorkQueue } from "../../../src/client/concurrency/index.ts";
-import { LINES_MAX, LineHeads } from "../../../src/client/concurrency/jobs/line-heads.ts";
 import { InvalidUseError } from "../../../src/client/index.ts";
+import { LINES_MAX, LineHeads } from "../../../src/client/jobs/line-heads.ts";
 import { type FaultRun, faultRun, startTestEtcd } from "../../../src/testing/index.ts";
 import { eventually } from "../../support/waiting.ts";
 

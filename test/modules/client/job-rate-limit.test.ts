@@ -1,9 +1,9 @@
 /** The option `rateLimit` of a work queue. */
 import { expect, it, vi } from "vitest";
 import { type QueueRateLimit, WorkQueue } from "../../../src/client/concurrency/index.ts";
-import { QueueLayout } from "../../../src/client/concurrency/jobs/layout.ts";
-import { Permits } from "../../../src/client/concurrency/jobs/permits.ts";
 import { InvalidUseError } from "../../../src/client/index.ts";
+import { QueueLayout } from "../../../src/client/jobs/layout.ts";
+import { Permits } from "../../../src/client/jobs/permits.ts";
 import type { FaultRun } from "../../../src/testing/index.ts";
 import { quiet, simulated } from "./job-support.ts";
 

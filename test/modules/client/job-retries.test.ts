@@ -10,7 +10,7 @@ const quiet = { onError: () => undefined };
 const simulated = (body: (run: FaultRun) => Promise<void>): Promise<unknown> => faultRun({ seed: 1, members: 1, faults: [], body });
 
 it("gives a job and a scheduled run up for a NonRetryableError of another copy of the package", async () => {
-  const copy = await importFaulty<{ NonRetryableError: typeof NonRetryableError }>([], "src/client/concurrency/jobs/retry-errors.ts");
+  const copy = await importFaulty<{ NonRetryableError: typeof NonRetryableError }>([], "src/client/jobs/retry-errors.ts");
   expect(copy.NonRetryableError).not.toBe(NonRetryableError);
   function charge(): never {
     throw new copy.NonRetryableError("declined", { cause: new Error("402") });

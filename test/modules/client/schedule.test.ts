@@ -1,7 +1,7 @@
 import { describe, expect, it } from "vitest";
 import { type ScheduleOptions, schedule } from "../../../src/client/concurrency/index.ts";
-import { standardCron, Timetable } from "../../../src/client/concurrency/schedule/timetable.ts";
 import type { EtcdClient } from "../../../src/client/index.ts";
+import { standardCron, Timetable } from "../../../src/client/schedules/timetable.ts";
 import { type FaultRun, faultRun, startTestEtcd } from "../../../src/testing/index.ts";
 import { skewed } from "../../support/skewed-client.ts";
 

@@ -1,7 +1,8 @@
 /** Members, users and jobs for the tests of the console's queues. */
-import type { DeadRecord } from "../../../src/client/concurrency/jobs/job-record.ts";
-import { QueueLayout } from "../../../src/client/concurrency/jobs/layout.ts";
+
 import { type EtcdClient, op } from "../../../src/client/index.ts";
+import type { DeadRecord } from "../../../src/client/jobs/job-record.ts";
+import { QueueLayout } from "../../../src/client/jobs/layout.ts";
 import { type EtcdServer, startEtcd } from "../../../src/index.ts";
 
 const JOBS_PER_TXN = 60;

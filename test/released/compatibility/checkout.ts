@@ -15,7 +15,7 @@ const SHARED = {
   "src/api/rpc-errors.ts": "dist/api/rpc-errors.js",
   "src/base/errors.ts": "dist/base/errors.js",
   "src/client/client.ts": "dist/client/client.js",
-  "src/client/concurrency/jobs/line-heads.ts": "dist/client/concurrency/jobs/line-heads.js",
+  "src/client/jobs/line-heads.ts": "dist/client/jobs/line-heads.js",
   "src/client/transports/in-process.ts": "dist/client/transports/in-process.js",
 };
 

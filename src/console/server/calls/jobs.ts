@@ -1,12 +1,12 @@
 /**
  * The `jobs` call: the schedules and work queues of our client's recipes.
- * `src/client/concurrency/jobs/layout.ts` describes their keys.
+ * `src/client/jobs/layout.ts` describes their keys.
  */
 
 import { countsOf } from "../../../add-ons/jobs/index.ts";
 import type { KeyString } from "../../../base/bytes/bytes.ts";
 import { endOfPrefix } from "../../../base/bytes/range-end.ts";
-import { QueueLayout } from "../../../client/concurrency/jobs/layout.ts";
+import { QueueLayout } from "../../../client/jobs/layout.ts";
 import type { StoreBrowser } from "../../../mvcc/index.ts";
 import type { JobsResponse, JobsRow } from "../../ui/contract.ts";
 import { type CallBudget, rowsOf, withReadView } from "./call-budget.ts";

@@ -3,8 +3,8 @@
  * `cancelKeyCount` counts the jobs that repeated calls would delete.
  */
 import type { KeyString } from "../../../../base/bytes/bytes.ts";
-import { lastFirst, removalOf } from "../../../../client/concurrency/jobs/cancel-line.ts";
-import type { QueueLayout } from "../../../../client/concurrency/jobs/layout.ts";
+import { lastFirst, removalOf } from "../../../../client/jobs/cancel-line.ts";
+import type { QueueLayout } from "../../../../client/jobs/layout.ts";
 import type { KnownChange } from "../../../../mvcc/index.ts";
 import type { CancelKeyCountResponse, JobTxnResponse } from "../../../ui/contract.ts";
 import type { ConsoleHandler } from "../console-core.ts";

@@ -1,9 +1,9 @@
 /** Reads the jobs of one work queue at one revision. The client's `QueueLayout` names their keys. */
 import { EMPTY_BYTES, type KeyString, utf8Text } from "../../../../base/bytes/bytes.ts";
 import { endOfPrefix } from "../../../../base/bytes/range-end.ts";
-import { type DeadRecord, jobRecord } from "../../../../client/concurrency/jobs/job-record.ts";
-import { QueueLayout } from "../../../../client/concurrency/jobs/layout.ts";
-import { stateOf, stateRanges } from "../../../../client/concurrency/jobs/states.ts";
+import { type DeadRecord, jobRecord } from "../../../../client/jobs/job-record.ts";
+import { QueueLayout } from "../../../../client/jobs/layout.ts";
+import { stateOf, stateRanges } from "../../../../client/jobs/states.ts";
 import type { KnownChange, StoreBrowser } from "../../../../mvcc/index.ts";
 import type { JobListName, JobRow, JobState, QueueStatus } from "../../../ui/contract.ts";
 import type { ConsoleContext } from "../../console.contract.ts";
