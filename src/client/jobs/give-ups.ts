@@ -78,17 +78,17 @@ export class GiveUps<V, K> {
   /** Serves a notice that this worker has stored. Resolves when its first call has ended. */
   deliver(notice: Notice): Promise<void> {
     if (this.#held.has(notice.key)) return Promise.resolve();
-    const called = Promise.withResolvers<void>();
     const { retired, onReleased } = this.#options;
     this.#held.add(notice.key);
-    void this.#serve(notice, called.resolve)
-      .catch((error: unknown) => retired.abort(error))
-      .then(() => {
-        this.#held.delete(notice.key);
-        called.resolve();
-        onReleased();
-      });
-    return called.promise;
+    return new Promise((onCalled) => {
+      void this.#serve(notice, onCalled)
+        .catch((error: unknown) => retired.abort(error))
+        .then(() => {
+          this.#held.delete(notice.key);
+          onCalled();
+          onReleased();
+        });
+    });
   }
 
   /**
