@@ -15,6 +15,8 @@ export interface NeighbourOrder {
   readonly url: string;
   readonly credentials: Credentials;
   readonly seconds: number;
+  /** The load lasts for this many measurements, each with its own warm-up and result. */
+  readonly phases: number;
 }
 
 export interface NeighbourResult {

@@ -1,4 +1,4 @@
-/** Runs one `NeighbourOrder`, reports its result and exits. */
+/** Runs one `NeighbourOrder`, reports its results and exits. */
 import { once } from "node:events";
 import { getPriority, setPriority } from "node:os";
 import * as api from "../../../src/api/index.ts";
@@ -15,7 +15,7 @@ const LARGE_VALUE_BYTES = 32 << 10;
 const WARM_UP_MS = 2000;
 const LOWEST_PRIORITY = 19;
 
-const [{ load, url, credentials, seconds }] = (await once(process, "message")) as [NeighbourOrder];
+const [{ load, url, credentials, seconds, phases }] = (await once(process, "message")) as [NeighbourOrder];
 setPriority(Math.min(LOWEST_PRIORITY, getPriority() + LOWEST_PRIORITY));
 const connections = Array.from({ length: CONNECTIONS }, () => new Connection(url, credentials));
 let keys = 0;
@@ -57,9 +57,13 @@ function deleteAll(): Promise<unknown> {
 if (load === "txns") repeat(200, txn);
 if (load === "pages") repeat(100, (connection) => range(connection, { ...ALL_KEYS, limit: PAGE }));
 if (load === "large") repeat(200, largePut);
-await sleep(WARM_UP_MS);
-process.send?.("measuring");
-completed = 0;
-const fromMs = performance.now();
-await (load === "deletion" ? deleteAll() : sleep(1000 * seconds));
-process.send?.({ perSecond: (1000 * completed) / (performance.now() - fromMs), failed } satisfies NeighbourResult, () => process.exit(0));
+for (let phase = 1; phase <= phases; phase++) {
+  await sleep(WARM_UP_MS);
+  process.send?.("measuring");
+  completed = 0;
+  const fromMs = performance.now();
+  await (load === "deletion" ? deleteAll() : sleep(1000 * seconds));
+  const result: NeighbourResult = { perSecond: (1000 * completed) / (performance.now() - fromMs), failed };
+  failed = 0;
+  process.send?.(result, () => phase === phases && process.exit(0));
+}
