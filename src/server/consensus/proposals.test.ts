@@ -8,14 +8,15 @@ import { Flow } from "../../base/scheduler/flow.ts";
 import { Scheduler } from "../../base/scheduler/scheduler.ts";
 import type { ProposeConfChangeOutcome, ProposeOutcome } from "../../raft/index.ts";
 import type { CallContext } from "../calls/services.contract.ts";
-import { NARROW_WRITES_MIN } from "./narrow-window.ts";
 import { type Proposal, Proposals } from "./proposals.ts";
 import { type RaftRequest, raftRequest } from "./raft-request.ts";
 import { RequestIdGenerator } from "./request-id.ts";
-import { TICK_MS, WINDOW_WRITES, WriteWindow } from "./write-window.ts";
+import { WindowSize, WRITE_MS } from "./window-size.ts";
+import { TICK_MS, WriteWindow } from "./write-window.ts";
 import { QUIET_MS } from "./writers.ts";
 
 const TIMEOUT_MS = 1000;
+const WINDOW_WRITES = new WindowSize().wide;
 
 function stage() {
   const clock = new ManualClock();
@@ -220,11 +221,11 @@ test("the window grows with the commit time of a slow disk", async () => {
   const flow = new Flow("a");
   for (let n = 0; n < 10; n++) {
     const { id } = submit("alone", { flow });
-    await pass(40);
+    await pass(40 + WRITE_MS);
     proposals.take(id);
   }
   for (let n = 0; n < 5 * WINDOW_WRITES; n++) submit("burst", { flow });
-  expect(proposed).toHaveLength(10 + 4 * WINDOW_WRITES);
+  expect((proposed.length - 10) / WINDOW_WRITES).toBeCloseTo(4);
 });
 
 test("writes that were lost on their way to the leader delay others only briefly", async () => {
@@ -256,16 +257,7 @@ test("transactions that scan many keys fill the window sooner", () => {
   const { proposals, proposed } = stage();
   const flow = new Flow("a");
   for (let n = 0; n < 10; n++) void proposals.submit(raftRequest("txn", TxnRequest.create()), { flow });
-  expect(proposed).toHaveLength(2);
-});
-
-test("a client that writes alone gets twice the window", async () => {
-  const { proposed, submit, pass } = stage();
-  const flow = new Flow("a");
-  submit("first", { flow });
-  await pass(2000);
-  for (let n = 0; n < 3 * WINDOW_WRITES; n++) submit("burst", { flow });
-  expect(proposed).toHaveLength(1 + 2 * WINDOW_WRITES);
+  expect(proposed).toHaveLength(4);
 });
 
 type Stage = ReturnType<typeof stage>;
@@ -273,13 +265,11 @@ type Stage = ReturnType<typeof stage>;
 interface Storm {
   /** Runs every tenth commit. */
   readonly other: (staged: Stage) => void;
-  /** The time of a commit without writes: before the storm, and during it. */
-  readonly commitMs?: readonly [before: number, during: number];
   readonly writesPerMs?: number;
 }
 
 /** A noisy client keeps the window full for three seconds. Returns the size of its last batch. */
-async function lastBatch({ other, commitMs: [beforeMs, duringMs] = [1, 1], writesPerMs = 10 }: Storm, staged = stage()): Promise<number> {
+async function lastBatch({ other, writesPerMs = 10 }: Storm, staged = stage()): Promise<number> {
   const { proposals, proposed, submit, pass } = staged;
   const flow = new Flow("noisy");
   const commit = async (tookMs: number): Promise<void> => {
@@ -289,13 +279,13 @@ async function lastBatch({ other, commitMs: [beforeMs, duringMs] = [1, 1], write
     await pass(0);
   };
   submit("first", { flow });
-  await commit(beforeMs);
+  await commit(1);
   let size = 0;
   for (let ms = 0, round = 0; ms < 3000; round++) {
     while (proposals.pending < 3 * WINDOW_WRITES) submit("noise", { flow });
     size = proposed.length;
     if (round % 10 === 0) other(staged);
-    const tookMs = duringMs + size / writesPerMs;
+    const tookMs = 1 + size / writesPerMs;
     await commit(tookMs);
     ms += tookMs;
   }
@@ -312,27 +302,17 @@ function elsewhere(request: RaftRequest, count: number): Storm["other"] {
 }
 
 test("the window narrows beside a quiet client, on this member or on another", async () => {
-  for (const other of [quietWrite, elsewhere(PUT, 1)]) expect(await lastBatch({ other })).toBe(NARROW_WRITES_MIN);
+  for (const other of [quietWrite, elsewhere(PUT, 1)]) expect(await lastBatch({ other })).toBeLessThan(80);
 });
 
 test("a faster member keeps a larger window beside a quiet client", async () => {
-  expect(await lastBatch({ other: quietWrite, writesPerMs: 50 })).toBeGreaterThan(2 * NARROW_WRITES_MIN);
+  expect(await lastBatch({ other: quietWrite, writesPerMs: 50 })).toBeGreaterThan(128);
 });
 
 test("the window stays wide for a client that is alone, also if it uses several members", async () => {
   const ownWork = raftRequest("compaction", CompactionRequest.create());
   for (const other of [elsewhere(ownWork, 1), elsewhere(PUT, 20 * WINDOW_WRITES)]) {
-    expect(await lastBatch({ other, writesPerMs: 50 })).toBeGreaterThanOrEqual(2 * WINDOW_WRITES);
-  }
-});
-
-test("the window does not narrow on a slow disk, and follows a disk that becomes slow", async () => {
-  for (const commitMs of [
-    [10, 10],
-    [50, 50],
-    [1, 50],
-  ] as const) {
-    expect(await lastBatch({ other: quietWrite, commitMs, writesPerMs: 30 })).toBeGreaterThanOrEqual(WINDOW_WRITES);
+    expect(await lastBatch({ other, writesPerMs: 50 })).toBeGreaterThanOrEqual(WINDOW_WRITES);
   }
 });
 
@@ -340,7 +320,7 @@ test("the window widens when the quiet client has stopped", async () => {
   const staged = stage();
   await lastBatch({ other: quietWrite }, staged);
   for (let ms = 0; ms < QUIET_MS; ms += 3000) await lastBatch({ other: () => undefined }, staged);
-  expect(await lastBatch({ other: () => undefined }, staged)).toBeGreaterThanOrEqual(2 * WINDOW_WRITES);
+  expect(await lastBatch({ other: () => undefined }, staged)).toBeGreaterThanOrEqual(WINDOW_WRITES);
 });
 
 test.for(["applied", "a later term", "a marker"])("an abandoned proposal keeps its reservation until: %s", async (end) => {

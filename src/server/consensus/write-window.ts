@@ -1,7 +1,7 @@
 /**
  * Limits the client writes that are in Raft. The log has one order, so only writes that still wait
  * here can be overtaken by those of a quiet client. Beside such a client, on any member, the window
- * narrows (`narrow-window.ts`).
+ * narrows (`window-size.ts`).
  *
  * Invariants:
  * 1. The writes of one connection and user are proposed in their order.
@@ -14,23 +14,14 @@ import type { Clock, Timer } from "../../base/clock.ts";
 import type { Flow } from "../../base/scheduler/flow.ts";
 import { Gate, type GateTicket } from "../../base/scheduler/gate.ts";
 import type { Scheduler } from "../../base/scheduler/scheduler.ts";
-import { NarrowWindow } from "./narrow-window.ts";
 import type { RaftRequest } from "./raft-request.ts";
+import { WindowSize, WRITE_MS } from "./window-size.ts";
 import { Writers } from "./writers.ts";
 
-/** In small writes. They keep a cluster busy whose commit takes up to `COMMIT_MS`. */
-export const WINDOW_WRITES = 512;
-const COMMIT_MS = 10;
-/** The window grows with the commit time of slow disks and distant members, up to this factor. */
-const GROWTH_MAX = 8;
-/** A client that has written alone for this long gets twice the window, for larger batches. */
-const SHARED_MS = 2000;
 export const TICK_MS = 250;
 const SHEDDING_MS = 10_000;
 /** So many bytes, operations of a transaction, or scanned keys cost as much as one small write. */
 const ONE_WRITE = { bytes: 8192, ops: 4, keys: 64 };
-/** The CPU time of a small write. Batching prevents measuring it for each client. */
-const WRITE_MS = 0.02;
 const NEVER = Number.POSITIVE_INFINITY;
 
 /** The weight that entered between two ticks, and that still counts. */
@@ -47,7 +38,7 @@ export interface WindowPlace {
   /** For a write that had to wait: when half of its time is used. */
   halfTimeMs: number;
   /** Only a write that enters an empty window shows the commit time without queueing. */
-  readonly isAlone: boolean;
+  isAlone: boolean;
 }
 
 export interface WriteWindowOptions {
@@ -65,14 +56,13 @@ export class WriteWindow {
   #tick: Timer | undefined;
   #shedsUntilMs = 0;
   readonly #writers = new Writers();
-  #growth = 1;
-  readonly #narrow = new NarrowWindow();
-  #lastClient: string | undefined;
-  #sharedUntilMs = 0;
+  readonly #size = new WindowSize();
+  /** The weight that was applied since the tick began. */
+  #applied = 0;
 
   constructor(options: WriteWindowOptions) {
     this.#options = options;
-    this.#gate = new Gate(options.scheduler, "write", { capacity: WINDOW_WRITES, keepsOrder: true });
+    this.#gate = new Gate(options.scheduler, "write", { capacity: this.#size.wide, keepsOrder: true });
   }
 
   /** The cost of a request of that encoded size, in small writes. */
@@ -89,9 +79,7 @@ export class WriteWindow {
 
   /** Undefined if the write must `wait`. */
   tryEnter(flow: Flow, weight: number, nowMs: number): WindowPlace | undefined {
-    if (flow.client !== this.#lastClient) this.#sharedUntilMs = nowMs + SHARED_MS;
-    this.#lastClient = flow.client;
-    this.#gate.capacity = this.#capacityAt(nowMs);
+    this.#resize(nowMs);
     this.#writers.add(flow.client, weight);
     if (!this.#gate.tryEnter(flow, weight)) return undefined;
     this.#options.scheduler.charge(flow, weight * WRITE_MS);
@@ -110,6 +98,8 @@ export class WriteWindow {
       place.ticket = undefined;
       place.period = this.#current;
       place.enteredMs = clock.monotonicMs();
+      // Unless it fills the window, the writes that waited after it share its commit.
+      place.isAlone = this.#gate.used === weight && weight >= this.#gate.capacity;
       this.#current.weight += weight;
       const waitedMs = place.enteredMs - ticket.sinceMs;
       const isTooLate = place.enteredMs < this.#shedsUntilMs && place.enteredMs > place.halfTimeMs;
@@ -127,7 +117,7 @@ export class WriteWindow {
       halfTimeMs: (ticket.sinceMs + deadlineMs) / 2,
       isAlone: false,
     };
-    if (this.#tick === undefined) this.#narrow.beginPeriod();
+    if (this.#tick === undefined) this.#applied = 0;
     this.#tick ??= clock.timer(TICK_MS, this.#onTick);
     return place;
   }
@@ -136,8 +126,12 @@ export class WriteWindow {
   leave(place: WindowPlace, isApplied: boolean): void {
     const { weight, ticket, period } = place;
     const nowMs = this.#options.clock.monotonicMs();
-    if (isApplied) this.#measure(nowMs - place.enteredMs, place.isAlone && weight === 1);
-    else if (nowMs > place.halfTimeMs) this.#shedsUntilMs = nowMs + SHEDDING_MS;
+    if (isApplied) {
+      this.#applied += weight;
+      this.#size.onApplied(nowMs - place.enteredMs, weight, place.isAlone);
+      // A probe must end even if no further write arrives.
+      if (place.isAlone) this.#resize(nowMs);
+    } else if (nowMs > place.halfTimeMs) this.#shedsUntilMs = nowMs + SHEDDING_MS;
     if (ticket !== undefined) this.#gate.drop(ticket);
     else if (period === this.#current || period === this.#previous) {
       period.weight -= weight;
@@ -149,20 +143,14 @@ export class WriteWindow {
     this.#tick?.cancel();
   }
 
-  #capacityAt(nowMs: number): number {
-    const wide = WINDOW_WRITES * this.#growth;
-    if (this.#writers.includeQuiet(nowMs)) return Math.min(wide, this.#narrow.capacity);
-    return nowMs < this.#sharedUntilMs ? wide : 2 * wide;
-  }
-
-  #measure(tookMs: number, wasAlone: boolean): void {
-    this.#narrow.onApplied(tookMs, wasAlone);
-    // One slow commit proves little.
-    if (wasAlone) this.#growth = Math.max(1, Math.min(GROWTH_MAX, tookMs / COMMIT_MS, 1.25 * this.#growth));
+  #resize(nowMs: number): void {
+    const gate = this.#gate;
+    gate.capacity = this.#writers.includeQuiet(nowMs) ? this.#size.narrow(gate.used, this.#options.clock.wallMs()) : this.#size.wide;
   }
 
   readonly #onTick = (): void => {
-    if (this.#gate.waiting > 0) this.#narrow.fit(this.#gate.capacity);
+    this.#size.writesPerMs = this.#gate.waiting > 0 ? this.#applied / TICK_MS : undefined;
+    this.#applied = 0;
     this.#gate.leave(this.#previous.weight);
     this.#previous = this.#current;
     this.#current = { weight: 0 };
