@@ -9,18 +9,15 @@ export const QUIET_MS = 5000;
 export const WRITERS_MAX = 16_384;
 
 export class Writers {
-  /** The weight of each writer in this period, without the latest run of one writer's writes. */
+  /** The weight of each writer in this period. */
   readonly #weights = new Map<string, number>();
-  #runWriter = "";
-  #runWeight = 0;
   #periodEndMs = Number.NEGATIVE_INFINITY;
   #quietUntilMs = 0;
 
   /** `writer` is a client of this member, or the user of a write that another member has proposed. */
   add(writer: string, weight: number): void {
-    if (writer !== this.#runWriter) this.#endRun();
-    this.#runWriter = writer;
-    this.#runWeight += weight;
+    if (this.#weights.size >= WRITERS_MAX) this.#weights.clear();
+    this.#weights.set(writer, (this.#weights.get(writer) ?? 0) + weight);
   }
 
   includeQuiet(nowMs: number): boolean {
@@ -28,14 +25,7 @@ export class Writers {
     return nowMs < this.#quietUntilMs;
   }
 
-  #endRun(): void {
-    if (this.#weights.size >= WRITERS_MAX) this.#weights.clear();
-    if (this.#runWeight > 0) this.#weights.set(this.#runWriter, (this.#weights.get(this.#runWriter) ?? 0) + this.#runWeight);
-    this.#runWeight = 0;
-  }
-
   #endPeriod(nowMs: number): void {
-    this.#endRun();
     let least = Number.POSITIVE_INFINITY;
     let most = 0;
     for (const weight of this.#weights.values()) {
