@@ -324,7 +324,7 @@ const PACKAGES: Readonly<Record<string, RegExp>> = {
   pino: /^cli\//,
   "msgpackr/pack": /^(client\/msgpack|peer\/message-codec)\.ts$/,
   "msgpackr/unpack-no-eval": /^console\/ui\/jobs\/msgpack\.ts$/,
-  croner: /^client\/concurrency\/schedule\/timetable\.ts$/,
+  croner: /^client\/schedules\/timetable\.ts$/,
   fastify: /^(fastify\/|transports\/(http|profiling)\/|console\/server\/http\/|proxy\/http\.ts$)/,
   koffi: /^base\/system\/koffi\.ts$/,
   preact: /^console\/ui\//,

@@ -23,7 +23,7 @@ import type { Isolation, RangeEntry, Transaction, WriteOptions } from "./stm.ts"
 import { Calls } from "./stm-calls.ts";
 import type { Contested } from "./stm-fairness.ts";
 import type { Footprint } from "./stm-locks.ts";
-import type { OutsideWrite } from "./stm-outside.ts";
+import type { Culprit, OutsideWrite } from "./stm-outside.ts";
 
 const GET_OPTIONS = new OptionNames<{ codec: unknown }>({ codec: true });
 const RANGE_OPTIONS = new OptionNames<KeySelection & { codec: unknown }>({ ...SELECTION_NAMES, codec: true });
@@ -430,19 +430,18 @@ export class Attempt<V, K> {
     }
   }
 
-  /** After a conflict. @throws InvalidUseError if the function has caused it, so that a retry would too */
-  requireOtherCause(): void {
-    if (this.outsideWrites.length === 0) return;
+  /** After a conflict. Undefined unless the function itself has caused it. */
+  culprit(): Culprit | undefined {
+    if (this.outsideWrites.length === 0) return undefined;
     const names = [...this.#reads.keys(), ...(this.isolation === "serializable-snapshot" ? this.#writes.keys() : [])];
     const ranges = this.#ranges.map(({ key, selection }) => contains(this.#coding.range(key, selection)));
     const own = this.outsideWrites
       .filter(({ revision }) => revision > this.#revision)
       .find((keys) => names.some(contains(keys)) || ranges.some((has) => has(keyStringOf(keys.key))));
-    if (own === undefined) return;
-    throw new InvalidUseError(
-      `the function of the transaction has written ${this.#coding.nameOf(own.key)} through the client, which conflicts with the ` +
-        "transaction; only that write was stored; write through the function's argument, as in tx.put() or collection.in(tx).put()",
-    );
+    if (own === undefined) return undefined;
+    const finding = `the function of the transaction writes ${this.#coding.nameOf(own.key)} through the client, which conflicts with the transaction`;
+    const advice = "write through the function's argument, as in tx.put() or collection.in(tx).put()";
+    return { key: own.key, error: new InvalidUseError(`${finding}; that write was stored, but not the transaction; ${advice}`) };
   }
 
   get #atOneRevision(): boolean {

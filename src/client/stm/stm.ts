@@ -18,7 +18,7 @@ import type { Schemas, TypedKeysClient } from "../values/typed-keys.ts";
 import { Attempt, type Committer } from "./stm-attempt.ts";
 import { Fairness } from "./stm-fairness.ts";
 import { type Footprint, retryLocksOf } from "./stm-locks.ts";
-import { noteWrites } from "./stm-outside.ts";
+import { type Culprit, noteWrites } from "./stm-outside.ts";
 
 /**
  * - "serializable-snapshot": all reads see one revision. The transaction commits if no key that it
@@ -138,6 +138,7 @@ export async function runUntilCommitted<V, K, T>(
   try {
     const fairness = new Fairness(client, deadline.signal);
     let footprint: Footprint | undefined;
+    let culprit: Culprit | undefined;
     let firstConflictMs: number | undefined;
     for (let attempts = 1; ; attempts += 1) {
       deadline.throwIfOver();
@@ -148,12 +149,11 @@ export async function runUntilCommitted<V, K, T>(
       let release: (() => void) | undefined;
       try {
         if (footprint !== undefined) release = await retryLocksOf(client).take(footprint, deadline.signal);
-        value = await noteWrites(client.caller, attempt.outsideWrites, () => fn(attempt.transaction()));
+        value = await noteWrites(client.caller, attempt.outsideWrites, culprit, () => fn(attempt.transaction()));
         await attempt.calls.requireAllAwaited();
         const pause = fairness.pauseOf(attempt.written);
         if (pause !== undefined) await pause;
         committed = await attempt.commit(committer);
-        if (committed === undefined) attempt.requireOtherCause();
       } catch (error) {
         if (!attempt.restartsAfter(error)) throw deadline.error ?? error;
       } finally {
@@ -164,6 +164,9 @@ export async function runUntilCommitted<V, K, T>(
         fairness.onCommit(attempt.written, committed.revision);
         return { value: value as T, revision: committed.revision, attempts };
       }
+      const isRepeated = culprit !== undefined;
+      culprit = attempt.culprit();
+      if (culprit !== undefined && isRepeated) throw culprit.error;
       if (attempts >= attemptsMax) throw new StmConflictError(attempts);
       firstConflictMs ??= client.clock.monotonicMs();
       footprint = attempt.footprint;

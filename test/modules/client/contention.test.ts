@@ -107,7 +107,7 @@ describe("concurrent calls on one key", { timeout: 30_000 }, () => {
       });
     };
     const outer = afterTwoConflicts("config", "total", () => afterTwoConflicts("ids", key, () => undefined));
-    expect((await failureOf(outer)).message).toContain(`has written "${key}" through the client`);
+    expect(await outer).toMatchObject({ attempts: 4 });
   });
 
   it.each([undefined, 60_000])("share one commit if they add to a counter, with the timeout %s", async (timeoutMs) => {

@@ -222,17 +222,37 @@ describe("a write through the client", () => {
       ({ bookings }) => bookings.update("day", (day) => ({ ...day, seats: day.seats + 1 })),
     ],
     ["a counter", (tx, { counter }) => counter.addIn(tx, 1), ({ counter }) => counter.add(1)],
-  ])("to %s ends the transaction after one run", async (_, read, write) => {
+  ])("to %s ends the transaction instead of being repeated", async (_, read, write) => {
     const parts = await shop();
-    let runs = 0;
+    let writes = 0;
     const run = async (tx: Transaction): Promise<void> => {
-      runs += 1;
       await read(tx, parts);
       await write(parts);
+      writes += 1;
       tx.put("b", "2");
     };
     const error = await failureOf(stm(parts.client, run, { attemptsMax: 3 }));
-    expect([runs, error]).toMatchObject([1, { reason: "invalid-use", message: expect.stringContaining("through the client") }]);
+    expect([writes, error]).toMatchObject([1, { reason: "invalid-use", message: expect.stringContaining("through the client") }]);
+  });
+
+  it("to a new key in each run ends the transaction after two", async () => {
+    const { client } = await shop();
+    let runs = 0;
+    const run = async (tx: Transaction): Promise<void> => {
+      tx.put("b", `${(await tx.range("a")).length}`);
+      await client.put(`a/${runs++}`, "");
+    };
+    const error = await failureOf(stm(client, run, { attemptsMax: 5 }));
+    expect([runs, error.reason]).toEqual([2, "invalid-use"]);
+  });
+
+  it("may create a missing key once", async () => {
+    const { client } = await shop();
+    const { attempts } = await stm(client, async (tx) => {
+      if ((await tx.get("c")) === undefined) await client.put("c", "");
+      tx.put("b", "");
+    });
+    expect(attempts).toBe(2);
   });
 
   it("is retried if it is another task's, has had no effect, precedes the reads or goes to another key", async () => {
