@@ -233,7 +233,7 @@ describe("raft messages", () => {
       commit: 0,
       entries: [entry],
     };
-    const [decoded] = decodeMessages(encodeMessages([one]));
+    const [decoded] = decodeMessages(Uint8Array.from(encodeMessages([one])));
     expect(decoded?.type === "append-request" && decoded.entries[0]).toEqual({ term: 1, index: 1, type: "normal", data: Uint8Array.of(1) });
     expect(decoded?.type === "append-request" && "context" in (decoded.entries[0] ?? {})).toBe(false);
   });

@@ -1,3 +1,4 @@
+import { AsyncResource } from "node:async_hooks";
 import * as fc from "fast-check";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { ElectionService } from "../../../src/api/index.ts";
@@ -230,12 +231,14 @@ describe.each(someOf(WAYS))("recipes, $name", ({ connect }) => {
       }),
     ).rejects.toThrow("of the program");
     expect(await client.get("never")).toBeUndefined();
+    // It runs in this context, as another task's write does.
+    const rival = AsyncResource.bind(() => client.put("contested", "somebody else"));
     const error = await failureOf(
       stm(
         client,
         async (tx) => {
           await tx.get("contested");
-          await client.put("contested", "somebody else");
+          await rival();
           tx.put("contested", "mine");
         },
         { attemptsMax: 3 },
