@@ -205,7 +205,6 @@ const TABLE: Readonly<Record<string, Readonly<Record<string, "all" | "types" | "
     mvcc: "entry",
     lease: "entry",
     auth: "entry",
-    watch: "entry",
     doctor: "entry",
     metrics: "entry",
     server: "all",

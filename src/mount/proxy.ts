@@ -2,9 +2,6 @@
  * Forwards `PREFIX/console/` to a member over a socket. That works wherever the member runs: in
  * this thread, in another one, or in another worker process. Nothing outside `/console/` is
  * reachable through it.
- *
- * WebSocket upgrades are not forwarded, because they bypass the app's access check. The page gets
- * no ticket for one, and polls.
  */
 import { type ClientRequest, request as httpRequest, type IncomingHttpHeaders, type IncomingMessage, type ServerResponse } from "node:http";
 import type { Socket } from "node:net";
@@ -78,7 +75,6 @@ export class ConsoleProxy {
     // The page uses relative URLs, so its address must end with a slash.
     if (path === "" && !url.split("?", 1)[0]?.endsWith("/")) return textResponse(302, "Found", { location: "console/" });
     if (!CONSOLE_PATH.test(path)) return textResponse(404, "Not Found");
-    if (path === "api/ticket") return jsonResponse(200, {});
     if (path.endsWith("/auth/enable") && (await this.#client.caller.token()) === undefined)
       return jsonResponse(409, { code: 9, message: WOULD_LOCK_OUT });
     const member = this.#reach();

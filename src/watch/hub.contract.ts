@@ -9,7 +9,6 @@ import type { EtcdError } from "../base/errors.ts";
 import type { Revision } from "../base/ids.ts";
 import type { ManyEvents, MvccEvent, MvccStoreInterface } from "../mvcc/index.ts";
 import type { BatchingThreshold } from "./batching-threshold.ts";
-import type { Taps } from "./taps.ts";
 
 export type WatchSource = Pick<
   MvccStoreInterface,
@@ -96,11 +95,6 @@ export interface WatchHubInterface {
    * queued. The caller bounds that queue by awaiting this promise.
    */
   readonly settled: Promise<void> | undefined;
-  /**
-   * Lightweight listeners that need less than a watcher. The owner closes them when it stops
-   * serving.
-   */
-  readonly taps: Omit<Taps, "notify" | "skipTo">;
   openStream(onReadable: () => void, options?: WatchStreamOptions): WatchStreamInterface;
   /**
    * Switches to the store of an installed snapshot. Each watcher continues at its exact position,

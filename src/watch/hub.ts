@@ -28,7 +28,6 @@ import { PreviousValues } from "./previous-values.ts";
 import { headerOf } from "./progress.ts";
 import { type Selection, Selections } from "./selection.ts";
 import { type StreamHost, WatchStream } from "./stream.ts";
-import { Taps } from "./taps.ts";
 import { WatchEvent } from "./watch-event.ts";
 import { type Watcher, WatchOption } from "./watcher.ts";
 import { WatcherSet } from "./watcher-set.ts";
@@ -41,7 +40,6 @@ const RECENT_EVENTS_BYTES_MAX = 8 * 1024 * 1024;
 const RECENT_REVISIONS_CALM = 64;
 
 export class WatchHub implements WatchHubInterface {
-  readonly taps: Taps;
   readonly #options: WatchHubOptions;
   readonly #state: HubState;
   readonly #watchers: WatcherSet;
@@ -83,14 +81,12 @@ export class WatchHub implements WatchHubInterface {
       flush: () => this.#flush(),
     });
     this.#host = this.#makeHost();
-    this.taps = new Taps(this.#state.notified);
   }
 
   // -- the applier --
 
   notify(revision: Revision, events: readonly MvccEvent[]): void {
     if (this.#closed) return;
-    this.taps.notify(revision, events);
     if (this.#deliveries.settled === undefined) {
       const more = this.#notify(revision, events);
       if (more !== undefined) this.#deliveries.extend(this.#withoutProgress(more));
@@ -105,7 +101,6 @@ export class WatchHub implements WatchHubInterface {
   notifyMany(revision: Revision, events: ManyEvents): Promise<void> {
     if (this.#closed) return Promise.resolve();
     assert(this.#deliveries.settled === undefined, "notifyMany was called during another delivery");
-    this.taps.skipTo(revision);
     const done = this.#withoutProgress(this.#markLagging(revision, events));
     this.#deliveries.extend(done);
     return done;
@@ -198,7 +193,6 @@ export class WatchHub implements WatchHubInterface {
     this.#large.giveUp();
     this.#state.notified = source.revision;
     this.#recent.clear(this.#state.notified + 1);
-    this.taps.skipTo(this.#state.notified);
     for (const stream of this.#streams) {
       for (const watcher of stream.watchers) {
         if (watcher.state !== "synced") continue;

@@ -4,4 +4,3 @@ export type { WatchHubInterface, WatchHubOptions, WatchSource, WatchStreamInterf
 export { WatchHub } from "./hub.ts";
 export { WatchReader } from "./reader.ts";
 export { type StreamHost, WatchStream } from "./stream.ts";
-export type { Tap } from "./taps.ts";

@@ -4,8 +4,6 @@
  */
 
 import { LightAbort } from "../../base/async/light-abort.ts";
-import type { KeyString } from "../../base/bytes/bytes.ts";
-import type { MvccEvent } from "../../mvcc/index.ts";
 import type { CallContext } from "../../server/calls/services.contract.ts";
 import type { SeriesResponse } from "../ui/contract.ts";
 
@@ -53,31 +51,7 @@ export interface ConsoleMemory {
   series(after: number, names?: readonly unknown[]): Pick<SeriesResponse, "everyMs" | "times" | "series">;
 }
 
-export type FollowedChange = MvccEvent;
-
-/** A subscriber to the changes under a prefix. */
-export interface ChangeSubscriber {
-  readonly prefix: KeyString;
-  /** Existing changes after this revision are reported as missed. If undefined, none are. */
-  readonly after: number | undefined;
-  /** Called first, with the current revision. */
-  readonly began: (revision: number) => void;
-  /** Called from the apply loop, so it must be fast and must not throw. */
-  readonly onChange: (revision: number, event: FollowedChange) => void;
-  /**
-   * Reports `count` undelivered changes up to `revision`. There may have been more if some were
-   * compacted. Later changes may already have been delivered.
-   */
-  readonly missed: (revision: number, count: number) => void;
-}
-
 export interface ConsoleService {
-  /**
-   * Delivers changes until the context is aborted or the member stops. As for a watch, permissions
-   * are checked only at the start.
-   * @throws EtcdError, always, with the reason why it ended
-   */
-  follow(subscriber: ChangeSubscriber, context: ConsoleContext): Promise<never>;
   /**
    * Handles one call. `request` is parsed JSON and is validated here.
    * @throws EtcdError; "console-unknown-call" if there is no such call

@@ -5,8 +5,7 @@
  * **Calls.** A call is `POST console/api/NAME` with a JSON object as its body, `Content-Type:
  * application/json`, {@link CONSOLE_HEADER} and, with authentication, `Authorization: TOKEN` as for
  * `/v3/`. Success is status 200 with the response. Every failure has an {@link ErrorResponse} body,
- * even if the member rejects the request before routing it. A page with an open WebSocket makes the
- * same calls over the socket ({@link SocketCall}).
+ * even if the member rejects the request before routing it.
  *
  * **Encoding.** As in `/v3/`, revisions, lease and member IDs, and Raft terms and indexes are
  * decimal strings ({@link Int64}), and keys and values are base64 ({@link Bytes}). Counts, byte
@@ -45,10 +44,6 @@ export const API_PATH = "api/";
  * responses and streams are the same, but here a client certificate also identifies the user.
  */
 export const CALL_PATH = "api/call/";
-/** `…/console/api/live?ticket=TICKET`: a WebSocket, see {@link SocketRequest}. */
-export const LIVE_PATH = "api/live";
-/** The maximum number of pending calls per socket. Exceeding it closes the socket. */
-export const SOCKET_CALLS_MAX = 16;
 /** Every call sends this header with the value "1". Other origins need a preflight for it. */
 export const CONSOLE_HEADER = "x-holdfast-console";
 /**
@@ -95,7 +90,6 @@ export interface ConsoleCalls extends ClusterCalls, JobsCalls, LocksCalls, Stora
   activity: [ActivityRequest, ActivityResponse];
   times: [TimesRequest, TimesResponse];
   access: [AccessRequest, AccessResponse];
-  ticket: [TicketRequest, TicketResponse];
   writes: [WritesRequest, WritesResponse];
 }
 
@@ -396,79 +390,6 @@ export interface ConsoleWrite {
   readonly keys: readonly Bytes[];
   readonly count: number;
 }
-
-// -- WebSocket --
-
-export type TicketRequest = Record<string, never>;
-
-/** A single-use ticket that opens one socket as the requesting user. It expires in ten seconds. */
-export interface TicketResponse {
-  /** Absent if a proxy that forwards no WebSockets has responded. The page then only polls. */
-  readonly ticket?: string;
-}
-
-/**
- * Calls and watches share one socket. The page chooses `id`, which can be any unused number. The
- * socket closes when authentication is enabled or disabled.
- */
-export type SocketRequest = SocketCall | LiveRequest;
-
-/** Any call except `ticket`. It gets exactly one `answer` or `failure`, even if it is cancelled. */
-export interface SocketCall {
-  readonly type: "call";
-  readonly id: number;
-  readonly name: ConsoleCall;
-  readonly request: object;
-  /** See {@link SEEN_HEADER}. */
-  readonly seen?: number | undefined;
-}
-
-export type SocketResponse =
-  // A page of an earlier release can stay open during an upgrade, so these names must not change.
-  | { readonly type: "answer"; readonly id: number; readonly answer: object }
-  | { readonly type: "failure"; readonly id: number; readonly error: ErrorResponse }
-  | LiveResponse;
-
-export type LiveRequest =
-  | {
-      readonly type: "watch";
-      readonly id: number;
-      readonly prefix: Bytes;
-      /**
-       * The first revision to count. Default: the next one. Past changes are counted but not sent
-       * individually, and compacted changes are not counted.
-       */
-      readonly revision?: Int64;
-      readonly valueBytes?: number;
-    }
-  /**
-   * Reports the visible key ranges [from, to), at most four, as read at `revision`. From then on,
-   * only changes in these ranges are sent. All changes are still counted.
-   */
-  | { readonly type: "show"; readonly id: number; readonly ranges: readonly (readonly [Bytes, Bytes])[]; readonly revision: Int64 }
-  | { readonly type: "cancel"; readonly id: number };
-
-export type LiveResponse =
-  /** The watch is established. `revision` is the current revision. */
-  | { readonly type: "watching"; readonly id: number; readonly revision: Int64 }
-  /** The changes since the previous message. Sent at most five times per second. */
-  | {
-      readonly type: "changes";
-      readonly id: number;
-      readonly revision: Int64;
-      /** The number of all changes, including those not listed. */
-      readonly count: number;
-      /** The number of creations and deletions. If it is 0, no key has changed its position. */
-      readonly moves: number;
-      /**
-       * Oldest first, at most 200. With visible ranges, this is the last change to each key in
-       * them. Otherwise it is the most recent changes.
-       */
-      readonly changes: readonly KeyChange[];
-      /** Some relevant changes were omitted, so the page must read the visible keys again. */
-      readonly cut: boolean;
-    }
-  | { readonly type: "ended"; readonly id: number; readonly error?: ErrorResponse };
 
 // -- Permissions --
 

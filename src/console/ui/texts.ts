@@ -122,7 +122,7 @@ export const texts = {
   showRecords: "Show its records",
   closeKey: "Close this key",
   live: "Live",
-  liveLong: "Show changes as they happen. The number counts changes since you opened this view.",
+  liveLong: "Check for changes every two seconds.",
 
   overview: "Overview",
   thisStore: "Overview",

@@ -1,5 +1,5 @@
 /**
- * Checks the permissions of open watches and live views again after they may have been reduced.
+ * Checks the permissions of open watches again after they may have been reduced.
  *
  * Invariant: each subscriber is checked between such a change and the next revision's events. The
  * check waits until then, or for the next event-loop iteration, so that a permission that is revoked

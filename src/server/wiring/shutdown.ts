@@ -148,7 +148,6 @@ export class Shutdown {
     member.consensus.proposals.stop(error);
     member.consensus.barrier.stop(error);
     member.requests.services.stop(error);
-    member.watches.hub.taps.close();
     member.startup.abort(error);
   }
 }

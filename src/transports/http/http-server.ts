@@ -17,7 +17,6 @@ import { Connection, type ConnectionLimits, ConnectionTable, DEFAULT_LIMITS, typ
 import type { Gateway } from "./gateway.ts";
 import { HttpOverHttp2 } from "./over-http2.ts";
 import type { HttpPlugin } from "./plugin.ts";
-import type { Relay } from "./relay.ts";
 import { GATEWAY_PREFIX, isClean, parseTarget } from "./request-path.ts";
 import { type FlatHeaders, GoStyleResponse } from "./responses.ts";
 
@@ -55,8 +54,6 @@ export interface HttpServerOptions {
   readonly access?: AccessControl;
   readonly gateway?: Gateway | undefined;
   readonly plugin?: HttpPlugin | undefined;
-  /** Takes the WebSockets that are not for the gateway. */
-  readonly relay?: Relay;
 }
 
 export class HttpServer implements HttpApp {
@@ -66,7 +63,6 @@ export class HttpServer implements HttpApp {
   readonly #access: AccessControl | undefined;
   readonly #gateway: Gateway | undefined;
   readonly #plugin: HttpPlugin | undefined;
-  readonly #relay: Relay | undefined;
   readonly #table: ConnectionTable;
   readonly #http2: HttpOverHttp2;
   #closed: Promise<void> | undefined;
@@ -77,7 +73,6 @@ export class HttpServer implements HttpApp {
     this.#access = options.access;
     this.#gateway = options.gateway;
     this.#plugin = options.plugin;
-    this.#relay = options.relay;
     this.#table = new ConnectionTable(options.clock, { ...DEFAULT_LIMITS, ...options.limits }, (connection, req, res) =>
       this.#serve(connection, req, res),
     );
@@ -104,7 +99,6 @@ export class HttpServer implements HttpApp {
   }
 
   close(grace: GracePeriod): Promise<void> {
-    this.#plugin?.closeSockets();
     this.#closed ??= Promise.all([this.#table.close(grace), this.#http2.close(grace)]).then(() => {
       this.#gateway?.close();
       this.#plugin?.close();
@@ -160,20 +154,11 @@ export class HttpServer implements HttpApp {
       socket.destroy();
       return;
     }
-    const { path, escapedPath } = target;
-    if (this.#plugin !== undefined && this.#access?.rejection(req, "console", target.host) === undefined) {
-      const request = { path: escapedPath, query: target.query, req, socket, head };
-      if (this.#plugin.upgrade(request, (call) => connection.detach(call))) return;
-    }
+    const { path } = target;
     const forGateway = path.startsWith(GATEWAY_PREFIX) && isClean(target);
     if (forGateway && this.#gateway !== undefined && this.#access?.rejection(req, "gateway", target.host) === undefined)
       this.#gateway.upgrade(path, req, socket, head, (call) => connection.detach(call));
-    else if (this.#relay === undefined) this.#withoutUpgrade(req, socket, head);
-    else {
-      connection.detach(undefined);
-      putBack(req, req.rawHeaders, socket, head);
-      this.#relay.connection(socket);
-    }
+    else this.#withoutUpgrade(req, socket, head);
   }
 
   /** Serves a request with an unsupported upgrade offer as if it had none. */

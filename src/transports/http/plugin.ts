@@ -1,10 +1,7 @@
-/** The interface through which the web console adds routes and WebSockets to the client port. */
-import type { IncomingMessage } from "node:http";
-import type { Socket } from "node:net";
+/** The interface through which the web console adds routes to the client port. */
 import type { FastifyPluginAsync } from "fastify";
 import type { Clock } from "../../base/clock.ts";
 import type { Logger } from "../../base/logger.ts";
-import type { Disconnectable } from "./connections.ts";
 import type { Gateway } from "./gateway.ts";
 
 export type HttpPluginFactory = (host: HttpPluginHost) => HttpPlugin;
@@ -22,21 +19,6 @@ export interface HttpPluginHost {
 
 export interface HttpPlugin {
   readonly routes: FastifyPluginAsync;
-  /**
-   * Accepts a WebSocket upgrade, or returns false if it is not for this plugin. `attach` receives
-   * the object to notify when the client disconnects.
-   */
-  upgrade(request: UpgradeRequest, attach: (call: Disconnectable) => void): boolean;
-  /** Called when the shutdown begins. */
-  closeSockets(): void;
   /** Called after all connections have closed. */
   close(): void;
-}
-
-export interface UpgradeRequest {
-  readonly path: string;
-  readonly query: string | undefined;
-  readonly req: IncomingMessage;
-  readonly socket: Socket;
-  readonly head: Buffer;
 }

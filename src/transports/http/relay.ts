@@ -27,11 +27,6 @@ export class Relay {
     this.#clock = clock;
   }
 
-  /** Relays the whole connection permanently, because it may become a WebSocket. */
-  connection(socket: Duplex): void {
-    this.#open(socket, factsOf(socket as TLSSocket));
-  }
-
   /** With `isLongRead`, a graceful shutdown leaves it to the other thread to end the request. */
   request(connection: Connection, req: IncomingMessage, res: ServerResponse, isLongRead: boolean): void {
     const { client, server } = innerConnection(req.socket as TLSSocket, this.#clock);
@@ -45,7 +40,7 @@ export class Relay {
       res.writeHead(400, { "content-type": PLAIN_TEXT, "content-length": BAD_REQUEST.length }).end(BAD_REQUEST);
       return;
     }
-    this.connection(server);
+    this.#open(server, factsOf(server as TLSSocket));
     forwarded.on("response", (response) => passBack(response, connection, res));
     forwarded.on("error", () => void (res.writableEnded || res.destroy()));
     // Propagate a half-close: calls are cancelled, and any response is still returned.

@@ -23,7 +23,6 @@ export function buildThreadApp(options: GatewayAppOptions, relayConnection: Rela
     access: new AccessControl(options),
     gateway,
     directCalls: gateway?.targets(() => true),
-    relay,
     serve: (connection, req, res) => relay.request(connection, req, res, longReads?.has(req.url?.split("?", 1)[0] ?? "") === true),
   });
 }

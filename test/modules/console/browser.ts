@@ -7,7 +7,6 @@ import { createRequire } from "node:module";
 import type { AxeResults } from "axe-core";
 import { type Browser, type BrowserContext, type BrowserContextOptions, chromium, type Locator, type Page } from "playwright-core";
 import { expect } from "vitest";
-import type { SocketRequest } from "../../../src/console/ui/contract.ts";
 import { CHROMIUM } from "../../support/chromium.ts";
 
 declare const document: { readonly activeElement: unknown };
@@ -38,10 +37,8 @@ export class ConsolePage implements AsyncDisposable {
   readonly #context: BrowserContext;
   /** Must stay empty. */
   readonly faults: string[] = [];
-  /** The names of the console's calls that were made, whichever way they went. */
+  /** The names of the console's calls that were made. */
   readonly calls: string[] = [];
-  /** The number of WebSockets that the page has tried to open. */
-  sockets = 0;
 
   private constructor(context: BrowserContext, page: Page, origin: string) {
     this.#context = context;
@@ -59,14 +56,7 @@ export class ConsolePage implements AsyncDisposable {
       if (to.origin !== origin && !/^(blob|data):/.test(to.protocol)) this.faults.push(`asked ${to.origin}`);
       if (request.method() === "POST") this.calls.push(to.pathname.replace(/^.*?\/api\//, ""));
     });
-    page.on("websocket", (socket) => {
-      this.sockets += 1;
-      if (new URL(socket.url()).host !== new URL(origin).host) this.faults.push(`opened ${socket.url()}`);
-      socket.on("framesent", ({ payload }) => {
-        const said = JSON.parse(String(payload)) as SocketRequest;
-        if (said.type === "call") this.calls.push(said.name);
-      });
-    });
+    page.on("websocket", (socket) => this.faults.push(`opened ${socket.url()}`));
   }
 
   /** `url` is that of the console, with or without a fragment. */

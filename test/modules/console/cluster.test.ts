@@ -2,9 +2,8 @@
 import { once } from "node:events";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import * as api from "../../../src/api/index.ts";
-import { EMPTY_BYTES, keyStringOf, utf8Bytes } from "../../../src/base/bytes/bytes.ts";
+import { utf8Bytes } from "../../../src/base/bytes/bytes.ts";
 import { runWhileLeader } from "../../../src/client/concurrency/index.ts";
-import { consoleServiceOf } from "../../../src/console/server/index.ts";
 import { startTestCluster, type TestCluster } from "../../../src/testing/index.ts";
 import { eventually } from "../../support/waiting.ts";
 import { allPages, b64, consoleOf, refusal, text } from "./support.ts";
@@ -113,20 +112,6 @@ test("leases are listed by their ids, a page at a time, on every member", async 
     expect((await request("leases", { limit: 1, from: two.next ?? "" })).leases[0]?.id).toBe(String(inOrder[2]));
     expect(await refusal(request("leases", { from: `2.${b64("no id")}` }))).toBe("console-wrong-request");
   }
-});
-
-test("a live view ends when its member stops", async () => {
-  const [name = ""] = followers;
-  let hasBegun = false;
-  const began = (): void => {
-    hasBegun = true;
-  };
-  const subscriber = { prefix: keyStringOf(EMPTY_BYTES), after: undefined, began, onChange: () => undefined, missed: () => undefined };
-  const ended = refusal((await consoleServiceOf(cluster.member(name).server)).follow(subscriber, { caller: "" }));
-  await eventually(() => hasBegun);
-  await cluster.stop(name);
-  expect(await ended).toBe("server-stopped");
-  await cluster.start(name);
 });
 
 test("storage says what fills the store", async () => {

@@ -101,11 +101,16 @@ describe("a limit that rejects writes", { timeout: 300_000 }, () => {
     });
     await use(member, "storage/", async (page) => {
       const received: string[] = [];
-      page.page.on("websocket", (socket) => socket.on("framereceived", ({ payload }) => received.push(String(payload))));
+      await page.page.route("**/api/**", async (route) => {
+        const response = await route.fetch();
+        received.push(await response.text());
+        await route.fulfill({ response });
+      });
       await signIn(page, "bob");
       await page.sees("Healthy");
       await expect.poll(() => received.join(), { timeout: 60_000 }).toContain("headline");
       expect(received.join()).not.toMatch(new RegExp(`ann-data|${btoa("ann-data/")}`));
+      await page.page.unrouteAll({ behavior: "ignoreErrors" });
     });
   });
 });

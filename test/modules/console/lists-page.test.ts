@@ -144,7 +144,6 @@ describe("the console's lists", { timeout: 300_000 }, () => {
     await putAll(shared.client, ["fail/a"]);
     await shared.use("#/access/", async (opened) => {
       const { page } = opened;
-      await page.routeWebSocket(/live/, (socket) => socket.close());
       await page.route(/api\/(tree|keys|history|deleted|changes|compare|search)$/, (route) =>
         route.fulfill({ status: 503, json: { code: 14, message: `${route.request().url().split("/").at(-1)} failed` } }),
       );

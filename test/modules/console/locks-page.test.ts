@@ -85,8 +85,6 @@ describe("an address", { timeout: 300_000 }, () => {
   it("leaves the other pages working if its page throws", async () => {
     await using member = await memberWithConsole();
     await use(member, "access/", async (page) => {
-      await page.page.routeWebSocket(/live/, (socket) => socket.close());
-      await page.page.reload();
       await page.page.route("**/api/leases", (route) => route.fulfill({ json: { count: 1, rank: 0, leases: [{ id: "no number" }] } }));
       await page.go("#/locks/");
       await page.sees("This page failed");

@@ -19,7 +19,6 @@ import { ConsolePage, launch } from "./browser.ts";
 import { memberWithConsole } from "./queue-support.ts";
 
 declare const location: URL;
-declare const WebSocket: new (url: string) => object;
 
 const ROOT = "/holdfast/console/";
 const OPEN = { authorize: () => true };
@@ -116,9 +115,6 @@ async function tryConsole([root, cors]: readonly [string, Cors]): Promise<string
     if (init.mode === "no-cors") await Promise.allSettled([sent]);
     else results.push(await sent.then(async (response) => `${response.status} ${await response.text()}`));
   }
-  const socket = new WebSocket(`ws://${host}/holdfast/console/api/live`);
-  if (await new Promise((resolve) => Object.assign(socket, { onopen: () => resolve(true), onerror: () => resolve(false) })))
-    results.push("the WebSocket is open");
   return results;
 }
 

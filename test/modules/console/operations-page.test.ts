@@ -135,7 +135,6 @@ describe("the pages for operations", { timeout: 300_000 }, () => {
     await use(consoleOf(own), async (opened) => {
       const { page } = opened;
       // The member has no time for a change that happened while it was down.
-      await page.routeWebSocket(/live/, (socket) => socket.close());
       await page.route("**/api/changes", async (route) => {
         const response = await route.fetch();
         const withoutTime = (_: string, one: { value?: string }): unknown =>

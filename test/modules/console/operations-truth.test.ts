@@ -48,14 +48,6 @@ beforeEach(({ skip }) => skip(CHROMIUM === undefined, "no chromium is on the PAT
 const use = (place: string, work: Work, member = server): Promise<void> =>
   ConsolePage.use(browser, `${member.clientUrls[0]}/console/#/${place}`, work);
 
-/** Closes the page's WebSocket, so that the test can intercept its calls. */
-const useOverHttp = (place: string, work: Work): Promise<void> =>
-  use(place, async (page) => {
-    await page.page.routeWebSocket(/live/, (socket) => socket.close());
-    await page.page.reload();
-    await work(page);
-  });
-
 const region = ({ page }: ConsolePage, name: string): Locator => page.getByRole("region", { name, exact: true });
 const button = (within: Locator, name: string): Locator => within.getByRole("button", { name, exact: true });
 const textOf = ({ page }: ConsolePage): Promise<string> => page.locator("main").ariaSnapshot();
@@ -240,7 +232,7 @@ describe("Locks", { timeout: 300_000 }, () => {
       1,
       lease.id,
     );
-    await useOverHttp("locks/zz-deploy", async (page) => {
+    await use("locks/zz-deploy", async (page) => {
       const list = region(page, "Locks and elections");
       await page.sees(page.page.getByRole("listitem").getByText("Holder"));
       await page.sees("This page shows 50. The list has other pages.");
@@ -301,7 +293,7 @@ describe("Jobs", { timeout: 300_000 }, () => {
 
   it("reports a lost response, another client's resume, and a mistyped queue", async () => {
     await addDeadJobs(client, "video", 1);
-    await useOverHttp("jobs/?view=video", async (page) => {
+    await use("jobs/?view=video", async (page) => {
       await unlock(page);
       await confirm(page, "Pause");
       await page.sees("Paused video.");
@@ -353,7 +345,7 @@ describe("all four pages", { timeout: 300_000 }, () => {
   });
 
   it("call no list empty when its call fails", async () => {
-    await useOverHttp("access/", async (page) => {
+    await use("access/", async (page) => {
       await page.page.route(/api\/(locks|leases|jobs|queue|job|keyJobs|storage)$/, (route) => route.abort());
       const failures = { "locks/deploy": 3, "jobs/": 2, "jobs/?view=a&job=b": 2, "jobs/?view=b&find=c": 2, "storage/": 1 };
       for (const [place, lists] of Object.entries(failures)) {

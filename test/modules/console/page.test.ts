@@ -113,7 +113,6 @@ describe("the console's page", { timeout: 300_000 }, () => {
     const { page } = opened;
     const asked = new Set<string>();
     // Whoever asks a second time gets no answer.
-    await page.routeWebSocket(/live/, (socket) => socket.close());
     await page.route(/api\/(tree|keys)$/, async (route) => {
       const { pathname } = new URL(route.request().url());
       if (asked.has(pathname)) return;
@@ -129,19 +128,19 @@ describe("the console's page", { timeout: 300_000 }, () => {
     await opened.sees(page.getByRole("treeitem").nth(1));
   });
 
-  it("shows a change of a row without sending a request", async () => {
-    await client.put("live/a", "");
-    await use("#/keys/live/", async (page) => {
+  it("shows a changed row, and the changes of a pause only after it", async () => {
+    await client.put("paused/a", "");
+    await use("#/keys/paused/", async (page) => {
       await page.sees(page.page.getByRole("row", { name: /^a / }));
-      await eventually("a change is shown, and nobody has asked for the list", async () => {
-        page.calls.length = 0;
-        const { revision } = await client.put("live/a", "");
-        await page.sees(page.page.getByRole("row", { name: `a 0 B ${revision.toLocaleString("en")}` }));
-        return !page.calls.includes("keys") && !page.calls.includes("tree");
-      });
-      await client.put("live/b", "");
+      const { revision } = await client.put("paused/a", "");
+      await page.sees(page.page.getByRole("row", { name: `a 0 B ${revision.toLocaleString("en")}` }));
+      await page.button("Live");
+      await client.put("paused/b", "");
+      page.calls.length = 0;
+      await eventually("the page has polled twice", () => page.calls.filter((name) => name === "about").length >= 2);
+      expect(await page.page.getByRole("row", { name: /^b / }).count()).toBe(0);
+      await page.button("Live");
       await page.sees(page.page.getByRole("row", { name: /^b / }));
-      expect(page.calls).toContain("keys");
     });
   });
 
@@ -181,8 +180,7 @@ describe("the console's page", { timeout: 300_000 }, () => {
     const name = (rank: number): string => `k${String(rank).padStart(6, "0")}`;
     await use("", async ({ page }) => {
       // A member with so many takes long to fill: the list is what is tried here, with answers that
-      // are made up. Without a socket it asks by HTTP.
-      await page.routeWebSocket(/live/, (socket) => socket.close());
+      // are made up.
       await page.route("**/api/keys", async (route) => {
         const { rank = 0, limit = 100 } = route.request().postDataJSON() as { rank?: number; limit?: number };
         const keys = Array.from({ length: Math.min(limit, count - rank) }, (_, i) => {
@@ -372,7 +370,6 @@ describe("the console's page", { timeout: 300_000 }, () => {
     const released = new Promise<void>((resolve) => {
       release = resolve;
     });
-    await page.routeWebSocket(/live/, (socket) => socket.close());
     await page.route(`**/api/${name}`, (route) => released.then(() => route.continue()));
     await page.goto(new URL(place, page.url()).href);
     await page.reload();
@@ -591,26 +588,6 @@ describe("the console's page", { timeout: 300_000 }, () => {
     });
   });
 
-  it("sends calls over its WebSocket, and over HTTP if a proxy blocks that", async () => {
-    await client.put("ways/a", "1");
-    for (const hasSocket of [true, false]) {
-      await using proxy = await proxyBelow("/", server.clientUrls[0] as string, { sockets: hasSocket });
-      await use(`${proxy.url}console/#/locks/`, async (page) => {
-        const asked: string[] = [];
-        page.page.on("request", (request) => asked.push(request.url().split("/").at(-1) ?? ""));
-        const visit = async (): Promise<boolean> => {
-          asked.length = 0;
-          await page.go("#/storage/");
-          await page.sees(/^Database size/);
-          await page.go("#/changes/ways/");
-          await page.sees(page.page.getByRole("button", { name: /^created/ }));
-          return asked.includes("storage");
-        };
-        await eventually(async () => (await visit()) !== hasSocket);
-      });
-    }
-  });
-
   it("shows whatever is stored as text", async () => {
     for (const text of MARKUP) await client.put(`markup/${text}`, text);
     await client.put("markup/all", JSON.stringify(MARKUP));
@@ -688,7 +665,7 @@ describe("the console's page", { timeout: 300_000 }, () => {
         await page.press("Enter");
         await page.sees(page.page.getByRole("row", { name: /^color / }));
         expect(await page.page.getByText("payroll").count()).toBe(0);
-        // The live view is that of who has signed in.
+        // The page polls as the user who has signed in.
         await using root = createClient({ endpoints: guarded.clientUrls, credentials: { username: "root", password: "r" } });
         await root.put("config/size", "3");
         await page.sees(page.page.getByRole("row", { name: /^size / }));
@@ -770,7 +747,7 @@ describe("the console's page", { timeout: 300_000 }, () => {
     });
   });
 
-  it("works in a fastify app, which forwards no WebSocket, and still shows changes", async () => {
+  it("works in a fastify app, and shows changes", async () => {
     const mounted = await member();
     await using app = fastify({ pluginTimeout: 0, forceCloseConnections: true });
     await app.register(holdfast, { member: mounted, prefix: "/ops", console: { authorize: () => true } });

@@ -276,7 +276,7 @@ describe("a queue's page", { timeout: 300_000 }, () => {
     await use("?view=mails", asOwner, own);
   });
 
-  it("works behind a prefix in a fastify worker that is not the host, and tries no WebSocket", async () => {
+  it("works behind a prefix in a fastify worker that is not the host", async () => {
     const dataDir = mkdtempSync(join(tmpdir(), "holdfast-queue-page-"));
     using _removed = { [Symbol.dispose]: () => rmSync(dataDir, { recursive: true, force: true }) };
     await using host = fastify({ pluginTimeout: 0 });
@@ -296,7 +296,6 @@ describe("a queue's page", { timeout: 300_000 }, () => {
       await page.sees(link(page, "Waiting 1"));
       await queue.add("another");
       await page.sees(link(page, "Waiting 2"));
-      expect(page.sockets).toBe(0);
     });
   });
 

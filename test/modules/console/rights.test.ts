@@ -1,8 +1,7 @@
 /** The console shows nobody more than the port does. */
 import { afterAll, beforeAll, expect, test } from "vitest";
 import * as api from "../../../src/api/index.ts";
-import { keyStringOf, utf8Bytes } from "../../../src/base/bytes/bytes.ts";
-import { consoleServiceOf } from "../../../src/console/server/index.ts";
+import { utf8Bytes } from "../../../src/base/bytes/bytes.ts";
 import type { CallContext } from "../../../src/server/calls/services.contract.ts";
 import { startTestEtcd, type TestEtcd } from "../../../src/testing/index.ts";
 import { b64, type CallConsole, consoleOf, refusal } from "./support.ts";
@@ -42,20 +41,6 @@ test("`about` returns the caller's identity", async () => {
   expect((await request("about", {}, { token: "old.1" })).auth).toEqual({ enabled: true, isRoot: false });
   expect((await request("about", {}, anna)).auth).toEqual({ enabled: true, user: "anna", by: "token", isRoot: false });
   expect((await request("about", {}, root)).auth).toEqual({ enabled: true, user: "root", by: "token", isRoot: true });
-});
-
-test("a live view is for those who may read all of its keys", async () => {
-  const service = await consoleServiceOf(etcd.server.server);
-  const follow = (prefix: string, who: CallContext): Promise<string> => {
-    const ending = new AbortController();
-    const subscriber = { prefix: keyStringOf(utf8Bytes(prefix)), after: undefined, onChange: () => undefined, missed: () => undefined };
-    return refusal(service.follow({ ...subscriber, began: () => ending.abort() }, { ...who, caller: "", signal: ending.signal }));
-  };
-  expect(await follow("config/", anna)).toBe("canceled");
-  expect(await follow("", root)).toBe("canceled");
-  for (const prefix of ["", "config", "secret/"]) expect(await follow(prefix, anna)).toBe("permission-denied");
-  expect(await follow("config/", {})).toBe("user-empty");
-  expect(await follow("config/", { token: "old.1" })).toBe("invalid-auth-token");
 });
 
 test("calls that return key names require read permission for all of them", async () => {

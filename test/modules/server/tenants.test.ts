@@ -167,7 +167,6 @@ const CONSOLE: Readonly<Record<keyof ConsoleCalls, readonly Row[]>> = {
   access: denied({ user: "neighbour" }, { user: "absent" }),
   times: [[{}, {}]],
   series: [[{}, {}]],
-  ticket: [[{}, {}]],
   writes: [[{}, { writes: [] }]],
 };
 

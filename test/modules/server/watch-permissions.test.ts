@@ -1,10 +1,8 @@
 /** No event reaches a watcher whose user may no longer read it, whichever way the watcher came. */
 import { describe, expect, onTestFinished, test } from "vitest";
 import * as api from "../../../src/api/index.ts";
-import type { KeyString } from "../../../src/base/bytes/bytes.ts";
 import { grpc } from "../../../src/client/grpc/index.ts";
 import { createClient, type EtcdClient, type Watcher } from "../../../src/client/index.ts";
-import { consoleServiceOf } from "../../../src/console/server/index.ts";
 import type { EtcdServer } from "../../../src/embed/start-etcd.ts";
 import { raftRequest } from "../../../src/server/consensus/raft-request.ts";
 import { startTestEtcd } from "../../../src/testing/index.ts";
@@ -123,7 +121,7 @@ describe("in a member", () => {
 
   const DENIED = { canceled: true, events: [], cancelReason: "rpc error: code = PermissionDenied desc = etcdserver: permission denied" };
 
-  test("a change in the same batch as the revocation reaches no watcher, observer or live view", async () => {
+  test("a change in the same batch as the revocation reaches no watcher or observer", async () => {
     const { member, root, ann, session } = await begin();
     const { id } = await member.services.lease.leaseGrant(api.LeaseGrantRequest.create({ ttl: 600 }), root);
     await member.services.kv.put({ ...putOf("secret/leader"), lease: id }, root);
@@ -131,12 +129,7 @@ describe("in a member", () => {
     const observer = member.services.election.observe(api.LeaderRequest.create({ name: text("secret") }), ann)[Symbol.asyncIterator]();
     await observer.next();
     const observed = observer.next().catch((error: Error) => error.message);
-    const seen: number[] = [];
-    const subscriber = { prefix: "secret/" as KeyString, after: undefined, began: () => seen.push(0), missed: () => undefined };
-    const live = (await consoleServiceOf(member.server))
-      .follow({ ...subscriber, onChange: (revision) => seen.push(revision) }, { caller: "test", ...ann })
-      .catch((error: api.RpcError) => error.reason);
-    await eventually("all have begun", () => seen.length === 1 && member.server.hub.stats.watchers === 2);
+    await eventually("all have begun", () => member.server.hub.stats.watchers === 2);
     const core = member.server.serviceCore;
     // Unlike a put, this change of a key is valid at any auth revision.
     await Promise.all([
@@ -144,7 +137,7 @@ describe("in a member", () => {
       core.propose(raftRequest("lease-revoke", api.LeaseRevokeRequest.create({ id })), root),
     ]);
     expect(await session.next()).toMatchObject([DENIED]);
-    expect([await observed, await live, seen]).toEqual(["etcdserver: permission denied", "permission-denied", [0]]);
+    expect(await observed).toBe("etcdserver: permission denied");
   });
 
   test("a grant that replaces duplicate permissions, by revoking them first, ends nothing", async () => {

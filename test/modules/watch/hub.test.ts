@@ -1,8 +1,7 @@
 import { describe, expect, it } from "vitest";
 import { Event, FilterType, WatchResponse } from "../../../src/api/index.ts";
 import { rpcError } from "../../../src/api/rpc-errors.ts";
-import { type KeyString, utf8Text } from "../../../src/base/bytes/bytes.ts";
-import { OPEN_END } from "../../../src/base/bytes/range-end.ts";
+import { utf8Text } from "../../../src/base/bytes/bytes.ts";
 import { EtcdError } from "../../../src/base/errors.ts";
 import { amount } from "../../support/amounts.ts";
 import { verifying } from "../../support/verifying.ts";
@@ -819,24 +818,6 @@ describe("snapshot install", () => {
     await t.settle();
     s.drain();
     expect(t.check(100)).toEqual([]);
-  });
-
-  it("reports the revisions that a snapshot skipped to taps, which continue after it", () => {
-    const t = new HubHarness();
-    const told: string[] = [];
-    t.hub.taps.add({
-      from: "" as KeyString,
-      to: OPEN_END,
-      hear: (revision, { key }) => told.push(`${key}@${revision}`),
-      missed: (after, upTo) => told.push(`missed ${after} to ${upTo}`),
-      ended: () => told.push("ended"),
-    });
-    t.put("a");
-    t.installSnapshot();
-    for (let n = 3; n <= 5; n += 1) t.history.apply({ put: "k" });
-    t.installSnapshot();
-    t.put("b");
-    expect(told).toEqual(["a@2", "missed 2 to 5", "b@6"]);
   });
 
   it("rejects a snapshot from the past", () => {

@@ -8,7 +8,6 @@ import { expect, test } from "vitest";
 import { KeyValue } from "../../../src/api/index.ts";
 import { SMALL_BYTES } from "../../../src/base/async/byte-pool.contract.ts";
 import { type KeyString, utf8Bytes } from "../../../src/base/bytes/bytes.ts";
-import { ChangeBuffer } from "../../../src/console/server/http/change-buffer.ts";
 import { EVENT_OBJECT_BYTES } from "../../../src/watch/backpressure.ts";
 import { createRequest, HubHarness } from "../../support/watch-harness.ts";
 
@@ -102,17 +101,4 @@ test("an empty queue does not count the objects of a large transaction", () => {
   harness.apply(...puts);
   expect(harness.hub.stats.pendingEvents).toBe(puts.length);
   expect(client.stream.queuedBytes).toBeLessThan(SMALL_BYTES);
-});
-
-test("a console page that does not read retains no large values", async () => {
-  const buffer = new ChangeBuffer(3, () => undefined);
-  const values = [1, 2].map((revision) => {
-    const kv = KeyValue.create({ key: utf8Bytes("k"), value: new Uint8Array(100_000), modRevision: revision });
-    buffer.add(revision, { type: "put", key: "k" as KeyString, kv, previous: undefined });
-    return new WeakRef(kv.value);
-  });
-  await new Promise(setImmediate);
-  collectGarbage();
-  expect(values.filter((value) => value.deref() !== undefined)).toHaveLength(0);
-  expect(buffer.take()?.changes).toMatchObject([1, 2].map((revision) => ({ modRevision: `${revision}`, size: 100_000, value: "AAAA" })));
 });

@@ -16,7 +16,6 @@ import { collection } from "./collection.ts";
 import { compare } from "./compare.ts";
 import { ConcurrencyLimiter } from "./concurrency-limiter.ts";
 import type { ConsoleCore, ConsoleHandler, ConsoleParts } from "./console-core.ts";
-import { follow } from "./follow.ts";
 import { deleted, history } from "./history.ts";
 import { jobs } from "./jobs.ts";
 import { leases } from "./leases.ts";
@@ -112,8 +111,6 @@ export function createConsole(parts: ConsoleParts): ConsoleService {
   const work = (handler: ConsoleHandler, request: unknown, context: ConsoleContext): Promise<object> =>
     (SCANNING.has(handler) ? searches : calls).pass(context.caller, signalOf(context), () => handler(core, request, context));
   return {
-    follow: (subscriber, context) =>
-      follow(core, calls, subscriber, context).catch((error) => Promise.reject(toClientError(core, "live", error))),
     async call(name, request, context) {
       const handler = handlers.get(name);
       if (handler === undefined)

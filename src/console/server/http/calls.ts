@@ -17,14 +17,19 @@ import { Connection } from "../../../transports/http/connections.ts";
 import { startCall } from "../../../transports/http/gateway-routes.ts";
 import { sendJson } from "../../../transports/http/replies.ts";
 import { GATEWAY_PREFIX } from "../../../transports/http/request-path.ts";
-import { CONSOLE_HEADER, FOREIGN_PAGE, SEEN_HEADER, TOKEN_HEADER } from "../../ui/contract.ts";
+import { CONSOLE_HEADER, type ErrorResponse, FOREIGN_PAGE, SEEN_HEADER, TOKEN_HEADER } from "../../ui/contract.ts";
 import type { Caller } from "../console.contract.ts";
 import { RunningCall } from "../console.contract.ts";
 import type { ConsoleWrites } from "./audit-log.ts";
-import { type CallDispatcher, errorResponseOf, REQUEST_BYTES_MAX } from "./dispatcher.ts";
+import type { CallDispatcher } from "./dispatcher.ts";
 import type { ConsoleParts } from "./gate.ts";
 
 const CALL = "call/";
+/**
+ * These requests contain only a few keys. Values are written through `call/`, which has the
+ * gateway's limits.
+ */
+const REQUEST_BYTES_MAX = 64 * 1024;
 const LIMITS = { messageBytes: REQUEST_BYTES_MAX, jsonBytes: REQUEST_BYTES_MAX, jsonValues: 10_000 };
 
 /** The read-only methods. Txn can write, so read-only mode rejects it without inspecting it. */
@@ -48,9 +53,9 @@ const READING: ReadonlySet<string> = new Set([
   "/v3electionpb.Election/Observe",
 ]);
 
-/** Sends an error as the contract's `ErrorResponse`. */
-function sendFailure(reply: FastifyReply, error: EtcdError): FastifyReply {
-  return sendJson(reply.code(httpStatusOf(error.grpcCode)), JSON.stringify(errorResponseOf(error)));
+function sendFailure(reply: FastifyReply, { grpcCode, message, reason }: EtcdError): FastifyReply {
+  const response: ErrorResponse = { code: grpcCode, message, reason };
+  return sendJson(reply.code(httpStatusOf(grpcCode)), JSON.stringify(response));
 }
 
 /** Returns an error if the request does not come from the console's own page. */

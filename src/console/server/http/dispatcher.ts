@@ -1,34 +1,21 @@
-/** Dispatches the console's own calls, whether they arrive over HTTP or over a WebSocket. */
+/** Dispatches the console's own calls. */
 import { abortError, rpcError } from "../../../api/index.ts";
-import type { EtcdError } from "../../../base/errors.ts";
 import { nextTurn } from "../../../base/system/next-turn.ts";
-import type { AboutResponse, ErrorResponse, WritesResponse } from "../../ui/contract.ts";
+import type { AboutResponse, WritesResponse } from "../../ui/contract.ts";
 import type { ConsoleContext, RunningCall } from "../console.contract.ts";
 import type { ConsoleWrites } from "./audit-log.ts";
 import type { ConsoleParts } from "./gate.ts";
-import type { Tickets } from "./tickets.ts";
 
-/**
- * These requests contain only a few keys. Values are written through `call/`, which has the
- * gateway's limits.
- */
-export const REQUEST_BYTES_MAX = 64 * 1024;
 /** The call deadline. A call works for a fraction of a second, so a longer one is blocked. */
 const CALL_MS = 10_000;
 
-export function errorResponseOf({ grpcCode, message, reason }: EtcdError): ErrorResponse {
-  return { code: grpcCode, message, reason };
-}
-
 export class CallDispatcher {
   readonly #parts: ConsoleParts;
-  readonly #tickets: Tickets;
   readonly #writes: ConsoleWrites;
   #lastSlot = Promise.resolve();
 
-  constructor(parts: ConsoleParts, tickets: Tickets, writes: ConsoleWrites) {
+  constructor(parts: ConsoleParts, writes: ConsoleWrites) {
     this.#parts = parts;
-    this.#tickets = tickets;
     this.#writes = writes;
   }
 
@@ -69,7 +56,6 @@ export class CallDispatcher {
   }
 
   async #resultOf(name: string, request: unknown, context: ConsoleContext): Promise<object> {
-    if (name === "ticket") return this.#tickets.give(context);
     if (name === "writes") return this.#writesOf(context);
     return (await this.#parts.service()).call(name, request, context);
   }

@@ -3,8 +3,7 @@
  * request.
  */
 import type { Socket } from "node:net";
-import type { Disconnectable } from "../../../transports/http/connections.ts";
-import type { HttpPluginHost, UpgradeRequest } from "../../../transports/http/plugin.ts";
+import type { HttpPluginHost } from "../../../transports/http/plugin.ts";
 import type { ConsoleService } from "../console.contract.ts";
 import type { ConsoleApp } from "./app.ts";
 
@@ -31,7 +30,6 @@ function isLocal({ localAddress }: Socket): boolean {
 export class ConsoleGate {
   readonly #parts: ConsoleParts;
   #app: Promise<ConsoleApp> | undefined;
-  #loaded: ConsoleApp | undefined;
 
   constructor(parts: ConsoleParts) {
     this.#parts = parts;
@@ -41,21 +39,8 @@ export class ConsoleGate {
     return this.#parts.mode;
   }
 
-  /** A valid ticket implies that the handlers are already loaded. */
-  upgrade(request: UpgradeRequest, attach: (call: Disconnectable) => void): boolean {
-    return this.whyNotServed(request.socket) === undefined && this.#loaded?.upgrade(request, attach) === true;
-  }
-
-  /** Pages keep their sockets open indefinitely, so shutdown closes them instead of waiting. */
-  closeSockets(): void {
-    this.#loaded?.closeSockets();
-  }
-
   load(): Promise<ConsoleApp> {
-    this.#app ??= import("./app.ts").then(({ ConsoleApp: App }) => {
-      this.#loaded = new App(this.#parts);
-      return this.#loaded;
-    });
+    this.#app ??= import("./app.ts").then(({ ConsoleApp: App }) => new App(this.#parts));
     return this.#app;
   }
 

@@ -8,8 +8,6 @@ export function consolePlugin(options: ConsoleOptions): HttpPluginFactory {
     const gate = new ConsoleGate({ ...host, ...options });
     return {
       routes: (app) => consoleRoutes(app, gate),
-      upgrade: (request, attach) => gate.upgrade(request, attach),
-      closeSockets: () => gate.closeSockets(),
       close: () => host.gateway.close(),
     };
   };

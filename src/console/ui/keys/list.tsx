@@ -8,21 +8,19 @@ import { ErrorMessage, Loading, Size } from "../parts/error-message.tsx";
 import { KeyName, KeyParts } from "../parts/key-name.tsx";
 import { useLongList } from "../parts/long-list.ts";
 import { texts } from "../texts.ts";
-import type { LiveFolder } from "./live-folder.ts";
 import { useRows } from "./rows.ts";
 
 const ROW = 28;
 const HEAD = 30;
-/** How long scrolling must pause before the visible range is reported to the member. */
-const SETTLE_MS = 150;
 
 interface ListProps {
   readonly prefix: ByteText;
   readonly chosen: ByteText | undefined;
-  readonly live: LiveFolder;
+  /** A change to this value reloads the visible rows. */
+  readonly generation: number;
 }
 
-export function KeyList({ prefix, chosen, live }: ListProps) {
+export function KeyList({ prefix, chosen, generation }: ListProps) {
   const box = useRef<HTMLDivElement>(null);
   const rows = useRows(prefix, past.value);
   const total = rows.count ?? 0;
@@ -31,13 +29,11 @@ export function KeyList({ prefix, chosen, live }: ListProps) {
   const { first, last, show } = list;
 
   useLayoutEffect(() => rows.want(first, Math.max(first, last)), [rows, first, last]);
+  const shown = useRef(generation);
   useEffect(() => {
-    if (live.moved + live.stale > 0) rows.refresh();
-  }, [rows, live.moved, live.stale]);
-  useEffect(() => {
-    if (live.changes.length > 0) rows.patch(live.changes);
-  }, [rows, live.changes]);
-  useShown(rows, live, [first, last], chosen);
+    if (shown.current !== generation) rows.refresh();
+    shown.current = generation;
+  }, [rows, generation]);
   useShowChosen(rows, chosen, (rank) => {
     setActive(rank);
     show(rank);
@@ -104,7 +100,6 @@ export function KeyList({ prefix, chosen, live }: ListProps) {
                   prefix={prefix}
                   isActive={rank === active}
                   chosen={chosen}
-                  live={live}
                   open={() => open(rank)}
                 />
               ))}
@@ -115,31 +110,6 @@ export function KeyList({ prefix, chosen, live }: ListProps) {
     </>
   );
 }
-
-/** Reports the visible ranges to the member, which sends individual changes only for those. */
-function useShown(
-  rows: ReturnType<typeof useRows>,
-  { show }: LiveFolder,
-  [first, last]: readonly [number, number],
-  chosen: ByteText | undefined,
-): void {
-  const known = rows.known(first, last);
-  const { from, to } = known ?? {};
-  const ready = rows.count !== undefined;
-  useEffect(() => {
-    if (!ready) return undefined;
-    const ranges: (readonly [ByteText, ByteText])[] = [];
-    if (from !== undefined && to !== undefined) ranges.push([fromBase64(from), keyAfter(fromBase64(to))]);
-    if (chosen !== undefined) ranges.push([chosen, keyAfter(chosen)]);
-    // Send the revision of the visible rows, so the member detects changes missed since then.
-    const revision = known?.revision ?? "0";
-    const timer = setTimeout(() => show({ ranges, revision }), SETTLE_MS);
-    return () => clearTimeout(timer);
-  }, [show, ready, from, to, chosen]);
-}
-
-/** The exclusive end of a range whose last key is `key`. */
-const keyAfter = (key: ByteText): ByteText => `${key}\0`;
 
 /** Scrolls to the key that the URL selects. */
 function useShowChosen(rows: ReturnType<typeof useRows>, chosen: ByteText | undefined, show: (rank: number) => void): void {
@@ -164,17 +134,14 @@ interface RowProps {
   readonly prefix: ByteText;
   readonly isActive: boolean;
   readonly chosen: ByteText | undefined;
-  readonly live: LiveFolder;
   readonly open: () => void;
 }
 
-function Row({ rank, row, prefix, isActive, chosen, live, open }: RowProps) {
+function Row({ rank, row, prefix, isActive, chosen, open }: RowProps) {
   const key = row === undefined ? undefined : fromBase64(row.key);
   const isChosen = key !== undefined && key === chosen;
-  const isFresh = row !== undefined && live.recent.has(row.key);
-  const classes = [isActive && "active", isFresh && "fresh"].filter(Boolean).join(" ");
   return (
-    <tr id={`row-${rank}`} aria-rowindex={rank + 2} aria-selected={isChosen} class={classes} onClick={open}>
+    <tr id={`row-${rank}`} aria-rowindex={rank + 2} aria-selected={isChosen} class={isActive ? "active" : ""} onClick={open}>
       {row === undefined || key === undefined ? (
         <td colSpan={3} class="muted">
           …

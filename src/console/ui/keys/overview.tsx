@@ -20,15 +20,13 @@ const NEWEST = 12;
 
 interface OverviewProps {
   readonly prefix: ByteText;
-  /** Incremented when keys are created or deleted. */
-  readonly moved: number;
-  /** Incremented for every batch of changes. */
+  /** A change to this value reloads the counts and the changes. */
   readonly generation: number;
   /** The top-level tree response, which has the total key count. */
   readonly top: Fresh<{ readonly count: number }>;
 }
 
-export function Overview({ prefix, moved, generation, top }: OverviewProps) {
+export function Overview({ prefix, generation, top }: OverviewProps) {
   const url = clientUrl();
   const at = past.value;
   const range = { prefix: toBase64(prefix) };
@@ -36,7 +34,7 @@ export function Overview({ prefix, moved, generation, top }: OverviewProps) {
   const own = useResponse(
     "keys",
     { ...range, limit: 1, ...(at === undefined ? {} : { revision: at }) },
-    { changed: moved, wanted: prefix !== "" },
+    { changed: generation, wanted: prefix !== "" },
   );
   const keys = isTop ? top : own;
   const changes = useFullPage(

@@ -1,13 +1,13 @@
 /** The Keys page (the start page): folder tree, key list and details of the open key. */
-import { useEffect, useState } from "preact/hooks";
-import { count } from "../bytes/amounts.ts";
+import { useEffect, useRef, useState } from "preact/hooks";
 import { type ByteText, fromBase64, toBase64 } from "../bytes/byte-text.ts";
 import { about } from "../member/about.ts";
 import { addressOf } from "../member/address.ts";
+import { written } from "../member/calls.ts";
 import { allBelow, may, mayWriteSome } from "../member/permissions.ts";
 import { useResponse } from "../member/polling.ts";
 import { go, past, route } from "../member/route.ts";
-import { ErrorMessage, Loading } from "../parts/error-message.tsx";
+import { Loading } from "../parts/error-message.tsx";
 import { KeyLinks } from "../parts/key-links.tsx";
 import { KeyName } from "../parts/key-name.tsx";
 import { useKeys } from "../parts/shortcuts.ts";
@@ -17,7 +17,6 @@ import { DeleteFolder } from "./delete-folder.tsx";
 import { DeletedKeys } from "./deleted-keys.tsx";
 import { KeyView } from "./key-view.tsx";
 import { KeyList } from "./list.tsx";
-import { useLiveFolder } from "./live-folder.ts";
 import { NewKey } from "./new-key.tsx";
 import { Overview } from "./overview.tsx";
 import { type OwnRanges, useOwnRanges } from "./own-ranges.ts";
@@ -66,19 +65,21 @@ function OtherKeys({ limits: { keys, others } }: { readonly limits: OwnRanges })
   );
 }
 
+/** Changes when the polled revision does, or this page writes. It is constant unless `isLive`. */
+function useGeneration(isLive: boolean): number {
+  const generation = useRef(0);
+  if (isLive) generation.current = Number(about.value?.revision ?? 0) + written.value;
+  return generation.current;
+}
+
 function Keys({ limits }: { readonly limits: OwnRanges | undefined }) {
   const { prefix, key, view } = route.value;
   const isNow = past.value === undefined;
   const [isLive, setLive] = useState(true);
-  const live = useLiveFolder(limits === undefined ? "" : prefix, isNow && isLive, key);
+  const generation = useGeneration(isNow && isLive);
   const [task, setTask] = useState<"new" | "delete" | undefined>(undefined);
-  // Without a WebSocket, fall back to the revision that the frame polls to detect changes.
-  const polled = isLive ? Number(about.value?.revision ?? 0) : 0;
-  const otherwise = live.error === undefined ? 0 : polled;
-  const isKeyWatched = limits === undefined || key?.startsWith(prefix) === true;
   const mayCreate = allowWriting.value && mayWriteSome(allBelow(prefix));
-  const moved = live.moved + otherwise;
-  const top = useTopFolders(moved, limits === undefined);
+  const top = useTopFolders(generation, limits === undefined);
   const create = (): void => whenUnlocked(() => setTask("new"));
   useKeys({ n: () => mayCreate && create(), l: () => setLive((last) => !last) });
 
@@ -86,7 +87,7 @@ function Keys({ limits }: { readonly limits: OwnRanges | undefined }) {
   return (
     <div class={key === undefined && view === undefined ? "keys-page" : "keys-page opened"}>
       <nav class="panel folders" aria-label={texts.folders}>
-        <FolderTree generation={moved} top={top} starts={limits?.folders} />
+        <FolderTree generation={generation} top={top} starts={limits?.folders} />
         {limits !== undefined && <OtherKeys limits={limits} />}
         <label class="separator">
           {texts.separator}
@@ -106,7 +107,6 @@ function Keys({ limits }: { readonly limits: OwnRanges | undefined }) {
             {isNow && (
               <button type="button" aria-pressed={isLive} onClick={() => setLive(!isLive)} title={texts.liveLong}>
                 <span class={isLive ? "pulse" : "pulse off"} aria-hidden="true" /> {texts.live}
-                {live.count > 0 && <span class="muted"> {count(live.count)}</span>}
               </button>
             )}
             <button
@@ -130,17 +130,16 @@ function Keys({ limits }: { readonly limits: OwnRanges | undefined }) {
             )}
           </span>
         </div>
-        <ErrorMessage error={live.error} />
         <RecordsLink prefix={prefix} />
-        <KeyList prefix={prefix} chosen={key} live={{ ...live, moved }} />
+        <KeyList prefix={prefix} chosen={key} generation={generation} />
       </section>
       <div class="panel detail">
         {key !== undefined ? (
-          <KeyView key={toBase64(key)} bytes={key} generation={isKeyWatched ? live.opened + otherwise : polled} />
+          <KeyView key={toBase64(key)} bytes={key} generation={generation} />
         ) : view === "bin" ? (
-          <DeletedKeys key={toBase64(prefix)} prefix={prefix} generation={moved} />
+          <DeletedKeys key={toBase64(prefix)} prefix={prefix} generation={generation} />
         ) : (
-          <Overview prefix={prefix} moved={moved} generation={live.generation + otherwise} top={top} />
+          <Overview prefix={prefix} generation={generation} top={top} />
         )}
       </div>
       {task === "new" && <NewKey prefix={prefix} close={() => setTask(undefined)} />}

@@ -4,7 +4,7 @@
  */
 import { useEffect, useMemo, useState } from "preact/hooks";
 import { type ByteText, toBase64 } from "../bytes/byte-text.ts";
-import type { KeyChange, KeyRow } from "../contract.ts";
+import type { KeyRow } from "../contract.ts";
 import { type CallError, call, caller } from "../member/calls.ts";
 import { cooldownMs } from "../member/polling.ts";
 import { ROWS } from "../member/prefetch.ts";
@@ -14,14 +14,10 @@ const PAGES_MAX = 40;
 const RETRY_MS = 2000;
 /** How often a refresh checks whether the pending requests have finished. */
 const IN_FLIGHT_POLL_MS = 100;
-/** The maximum number of live changes kept to apply to responses that are still in flight. */
-const PATCHES_MAX = 200;
 
 interface Page {
   readonly rows: readonly KeyRow[];
   readonly generation: number;
-  /** The revision that the page was read at. */
-  readonly revision: string;
 }
 
 export class Rows {
@@ -31,7 +27,6 @@ export class Rows {
   readonly #pages = new Map<number, Page>();
   readonly #inFlight = new Map<number, AbortController>();
   #wanted: readonly [number, number] = [0, 0];
-  readonly #patches = new Map<string, KeyRow>();
   #generation = 0;
   #cooldownUntil = 0;
   #timer = 0;
@@ -50,22 +45,6 @@ export class Rows {
   /** Undefined while the row is loading. */
   row(rank: number): KeyRow | undefined {
     return this.#pages.get(Math.floor(rank / ROWS))?.rows[rank % ROWS];
-  }
-
-  /**
-   * The first and last loaded keys between two positions, and the oldest revision they were read
-   * at. Undefined if none is loaded.
-   */
-  known(first: number, last: number): { readonly from: string; readonly to: string; readonly revision: string } | undefined {
-    let [from, to]: (string | undefined)[] = [];
-    for (let rank = first; rank <= last; rank++) {
-      const key = this.row(rank)?.key;
-      from ??= key;
-      to = key ?? to;
-    }
-    const revisions = [first, last].flatMap((rank) => this.#pages.get(Math.floor(rank / ROWS))?.revision ?? []);
-    const oldest = revisions.reduce((a, b) => (Number(b) < Number(a) ? b : a), revisions[0] ?? "0");
-    return from === undefined || to === undefined ? undefined : { from, to, revision: oldest };
   }
 
   /** Sets the visible positions, fetches their pages and cancels requests for others. */
@@ -93,24 +72,6 @@ export class Rows {
     }
     this.#generation += 1;
     this.#wantAgain();
-  }
-
-  /** Applies updates to existing keys in place, without a request. */
-  patch(changes: readonly KeyChange[]): void {
-    for (const change of changes) {
-      if (change.type === "delete") continue;
-      const { type: _, time: __, ...row } = change;
-      this.#patches.delete(row.key);
-      this.#patches.set(row.key, row);
-    }
-    for (const key of this.#patches.keys()) if (this.#patches.size > PATCHES_MAX) this.#patches.delete(key);
-    for (const [at, page] of this.#pages) this.#pages.set(at, { ...page, rows: page.rows.map((row) => this.#newest(row)) });
-    this.#redraw();
-  }
-
-  #newest(row: KeyRow): KeyRow {
-    const patch = this.#patches.get(row.key);
-    return patch === undefined || Number(patch.modRevision) <= Number(row.modRevision) ? row : patch;
   }
 
   #wantAgain(): void {
@@ -141,7 +102,7 @@ export class Rows {
       if (request.signal.aborted) return;
       this.#inFlight.delete(page);
       this.#pages.delete(page);
-      this.#pages.set(page, { rows: response.keys.map((row) => this.#newest(row)), generation, revision: response.revision });
+      this.#pages.set(page, { rows: response.keys, generation });
       this.#forgetOld();
       this.count = response.count;
       this.error = undefined;

@@ -13,14 +13,12 @@ import {
   FOREIGN_PAGE,
   ORIGIN_PATH,
   SEEN_HEADER,
-  type TicketResponse,
   TOKEN_HEADER,
 } from "../contract.ts";
 import { texts } from "../texts.ts";
 import type { KeyRange } from "./permissions.ts";
 import { CALL_SETTINGS, PREFETCH_GLOBAL, type PrefetchedResponses } from "./prefetch.ts";
 import { reloadPage } from "./route.ts";
-import { PageSocket } from "./socket.ts";
 import { TOKEN, USER } from "./stored.ts";
 import { passGate } from "./write-gate.ts";
 
@@ -63,6 +61,8 @@ const token = signal(sessionStorage.getItem(TOKEN) ?? "");
 export const signInWanted = signal(false);
 /** Incremented when the user changes, which reloads all data. */
 export const caller = signal(0);
+/** Incremented after each write of this page, so that a view need not wait for the next poll. */
+export const written = signal(0);
 
 /** The newest revision that this page has seen. It never shows an older one. */
 let seen = 0;
@@ -75,34 +75,15 @@ const NEW_MS = 2000;
 /** Matches the read-only calls of the etcd API. */
 const READS = /\/(range|leases|timetolive|list|get|status)$/;
 
-export function see(revision: string | undefined): void {
-  seen = Math.max(seen, Number(revision ?? 0));
-}
-
 export async function call<Name extends ConsoleCall>(
   name: Name,
   request: ConsoleCalls[Name][0],
   signal?: AbortSignal,
 ): Promise<ConsoleCalls[Name][1]> {
-  const known = performance.now() < newUntil ? undefined : seen;
-  const result = (await dispatch(name, request, known, signal)) as ConsoleCalls[Name][1];
-  if ("revision" in result) see(result.revision);
+  const headers = performance.now() < newUntil ? {} : { [SEEN_HEADER]: String(seen) };
+  const result = await post<ConsoleCalls[Name][1]>(`${API_PATH}${name}`, request, signal, headers);
+  if ("revision" in result) seen = Math.max(seen, Number(result.revision ?? 0));
   return result;
-}
-
-export const socket = new PageSocket(async () => (await post<TicketResponse>(`${API_PATH}ticket`, {}, undefined)).ticket);
-
-/**
- * Uses the WebSocket if it is open. These calls are read-only, so one that is lost with the socket
- * can be retried over HTTP.
- */
-async function dispatch(name: ConsoleCall, request: object, known: number | undefined, signal: AbortSignal | undefined): Promise<object> {
-  const used = token.peek();
-  const outcome = await socket.call({ name, request, seen: known }, signal);
-  if (outcome === undefined)
-    return post(`${API_PATH}${name}`, request, signal, known === undefined ? {} : { [SEEN_HEADER]: String(known) });
-  if (outcome.type === "failure") throw promptIfUnauthenticated(new CallError(outcome.error), used);
-  return outcome.answer;
 }
 
 /** Calls etcd's JSON API, for example `kv/txn`. A write first passes the write gate. */
@@ -115,7 +96,9 @@ export async function writeV3<Result>(path: string, request: object, range?: Key
   const message = await passGate(range);
   if (message !== undefined) throw new CallError({ code: NOT_WRITTEN, message });
   try {
-    return await post(`${CALL_PATH}${path}`, request, signal);
+    const result = await post<Result>(`${CALL_PATH}${path}`, request, signal);
+    written.value += 1;
+    return result;
   } finally {
     newUntil = performance.now() + NEW_MS;
   }
@@ -267,7 +250,6 @@ function setToken(value: string): void {
   token.value = value;
   first?.clear();
   newUntil = performance.now() + NEW_MS;
-  socket.reopen();
   signInWanted.value = false;
   caller.value += 1;
 }

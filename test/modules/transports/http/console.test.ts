@@ -8,12 +8,11 @@ import type { ConsoleService } from "../../../../src/console/server/console.cont
 import type { ConsoleOptions } from "../../../../src/console/server/http/gate.ts";
 import { consolePlugin } from "../../../../src/console/server/index.ts";
 import { listening } from "../../../support/free-ports.ts";
+import { ManualClock } from "../../../support/manual-clock.ts";
 import { type Answer, type Ask, ask, RawClient, type TestApp, testApp } from "./support.ts";
 
 const PAGE = { Accept: "text/html,application/xhtml+xml,*/*;q=0.8" };
 const OURS = { "X-Holdfast-Console": "1", "Content-Type": "application/json" };
-
-const follow = (): Promise<never> => Promise.reject(new EtcdError("console-unknown-call", GrpcCode.Unimplemented, "no live views"));
 
 let files: string;
 const open: TestApp[] = [];
@@ -23,7 +22,6 @@ async function served(
   more: Parameters<typeof testApp>[0] = {},
 ): Promise<TestApp> {
   const service: ConsoleOptions["service"] = async () => ({
-    follow,
     call: async (name, request, { token }) => {
       if (name !== "echo") throw new EtcdError("console-unknown-call", GrpcCode.Unimplemented, "no such call");
       return { request, token };
@@ -131,7 +129,7 @@ describe("the page", () => {
   });
 
   test("shows only a notice on a public address, until authentication is enabled", async () => {
-    const service: ConsoleOptions["service"] = async () => ({ follow, call: async () => ({}) });
+    const service: ConsoleOptions["service"] = async () => ({ call: async () => ({}) });
     let authEnabled = false;
     const { app } = await served({ mode: "auto", service }, { authEnabled: () => authEnabled });
     // As if it listened on another address than this machine's own.
@@ -244,7 +242,7 @@ describe("calls", () => {
         turns.push(turn);
         if (calls.push(() => resolve({ noted })) === 5) for (const answer of calls) answer();
       });
-    const { port } = await served({ mode: "on", service: async () => ({ follow, call: together }) });
+    const { port } = await served({ mode: "on", service: async () => ({ call: together }) });
     const clients = Array.from({ length: 5 }, () => new RawClient(port));
     try {
       // Connections are accepted one after the other; what is written to those that are open is read in one turn.
@@ -258,6 +256,18 @@ describe("calls", () => {
     expect(new Set(turns).size).toBe(10);
   });
 
+  test("time out after ten seconds", async () => {
+    const clock = new ManualClock();
+    const call: ConsoleService["call"] = (_name, _request, { signal }) =>
+      new Promise((_, reject) => {
+        signal?.addEventListener("abort", () => reject(signal.reason));
+        clock.advance(10_000);
+      });
+    const { port } = await served({ mode: "on", service: async () => ({ call }) }, { clock });
+    const { text } = await ask(port, { path: "/console/api/wait", headers: OURS, body: "{}" });
+    expect(JSON.parse(text)).toMatchObject({ reason: "timeout" });
+  });
+
   test("end with their client", async () => {
     let ended: (reason: unknown) => void;
     const over = new Promise<unknown>((resolve) => {
@@ -266,7 +276,6 @@ describe("calls", () => {
     const { port } = await served({
       mode: "on",
       service: async () => ({
-        follow,
         call: (_name, _request, { signal }) =>
           new Promise((_, reject) => {
             signal?.addEventListener("abort", () => {

@@ -1,19 +1,14 @@
 /** The client port as a thread serves it: the gateway there, everything else relayed to the member's app. */
-import { once } from "node:events";
 import { describe, expect, test } from "vitest";
-import { WebSocket } from "ws";
-import { rpcError } from "../../../../src/api/index.ts";
 import type { ConsoleService } from "../../../../src/console/server/console.contract.ts";
 import { consolePlugin } from "../../../../src/console/server/index.ts";
-import { LIVE_PATH } from "../../../../src/console/ui/contract.ts";
-import { ask, eventually, RawClient, type TestApp, type TestAppOptions, testApp } from "./support.ts";
+import { eventually, RawClient, type TestApp, type TestAppOptions, testApp } from "./support.ts";
 
 const PAGE = { "X-Holdfast-Console": "1", "Content-Type": "application/json" };
 const LAST = "GET /the-end HTTP/1.1\r\nHost: test\r\nConnection: close\r\n\r\n";
 
 const ECHO: ConsoleService = {
   call: async (_name, request, { caller }) => ({ request, caller }),
-  follow: (follower) => new Promise(() => follower.began(7)),
 };
 
 function served(options: TestAppOptions = {}, service: ConsoleService = ECHO): Promise<TestApp> {
@@ -41,6 +36,7 @@ const REQUESTS: Readonly<Record<string, string>> = {
   "a body that is too long": post("/console/api/echo", " ".repeat(300_000), OURS),
   "a body in chunks": `POST /console/api/echo HTTP/1.1\r\nHost: test\r\n${OURS}Transfer-Encoding: chunked\r\n\r\n1\r\n[\r\n2\r\n2]\r\n0\r\n\r\n`,
   "an offer of HTTP/2": "GET /version HTTP/1.1\r\nHost: test\r\nConnection: Upgrade\r\nUpgrade: h2c\r\n\r\n",
+  "a WebSocket that is not for the gateway": "GET /version HTTP/1.1\r\nHost: test\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n\r\n",
   "calls and endpoints in turns": [post("/v3/kv/put", "{}"), "GET /livez HTTP/1.1\r\nHost: test\r\n\r\n"].join("").repeat(3),
 };
 
@@ -105,21 +101,4 @@ test("a client is cut off when the member's side is", async () => {
   app.relayed[0]?.destroy();
   await client.untilClosed();
   expect(client.text).toBe("");
-});
-
-test("the console's WebSocket is relayed, and survives a rejected view", async () => {
-  const follow: ConsoleService["follow"] = (follower, context) =>
-    follower.prefix === "" ? ECHO.follow(follower, context) : Promise.reject(rpcError("permission-denied"));
-  await using app = await served({}, { ...ECHO, follow });
-  const { ticket } = JSON.parse((await ask(app.port, { path: "/console/api/ticket", headers: PAGE, body: "{}" })).text);
-  const socket = new WebSocket(`ws://127.0.0.1:${app.port}/console/${LIVE_PATH}?ticket=${ticket}`);
-  await once(socket, "open");
-  const watch = async (id: number, prefix: string): Promise<unknown> => {
-    socket.send(JSON.stringify({ type: "watch", id, prefix }));
-    const [told] = await Promise.race([once(socket, "message"), once(socket, "close")]);
-    return JSON.parse(String(told));
-  };
-  expect(await watch(1, "YQ==")).toMatchObject({ type: "ended", id: 1, error: { reason: "permission-denied" } });
-  expect(await watch(2, "")).toEqual({ type: "watching", id: 2, revision: "7" });
-  socket.terminate();
 });
