@@ -1,43 +1,42 @@
-/** Who asks much waits for himself. */
+/** A caller with many calls delays mainly its own. */
 import { expect, test } from "vitest";
-import { ConcurrencyLimiter } from "../../../src/console/server/calls/concurrency-limiter.ts";
+import { UsageLedger } from "../../../src/base/scheduler/usage-ledger.ts";
+import { gated } from "../../../src/console/server/calls/scheduler.ts";
+import { ManualClock } from "../../support/manual-clock.ts";
 import { settle } from "../transports/http/support.ts";
 import { refusal } from "./support.ts";
 
-test("calls are queued per caller and overall, and rejected when there are too many", async () => {
-  const gate = new ConcurrencyLimiter({ running: 2, perCaller: 1, waiting: 2 });
+test("callers take turns, and calls are rejected when too many wait", async () => {
+  const pass = gated({ clock: new ManualClock(), ledger: new UsageLedger(), observer: undefined }, { running: 2, waiting: 4 });
   const running = new Map<string, () => void>();
   const begun: string[] = [];
-  const call = (caller: string, name: string, signal?: AbortSignal): Promise<void> =>
-    gate.pass(caller, signal, () => {
+  const call = (name: string, signal = new AbortController().signal): Promise<void> =>
+    pass({ caller: name.charAt(0), signal }, () => {
       begun.push(name);
       return new Promise((resolve) => running.set(name, resolve));
     });
+  const finish = async (...names: string[]): Promise<void> => {
+    for (const name of names) {
+      running.get(name)?.();
+      await settle();
+    }
+  };
   const giveUp = new AbortController();
-  const a1 = call("a", "a1");
-  const a2 = call("a", "a2", giveUp.signal);
-  const b1 = call("b", "b1");
-  const c1 = call("c", "c1");
+  const calls = ["a1", "a2", "a3", "a4"].map((name) => call(name));
+  const canceled = call("a5", giveUp.signal);
+  calls.push(call("b1"), call("c1"));
   await settle();
-  expect(begun).toEqual(["a1", "b1"]);
-  expect(await refusal(call("d", "d1"))).toBe("console-busy");
-  running.get("b1")?.();
-  await b1;
-  await settle();
-  // The second of `a` was there first, but its caller has one already.
-  expect(begun).toEqual(["a1", "b1", "c1"]);
+  // A second caller does not wait for the queue of the first.
+  expect(begun).toEqual(["a1", "a2", "b1"]);
+  expect(await refusal(call("d1"))).toBe("console-busy");
   giveUp.abort();
-  expect(await refusal(a2)).toBe("canceled");
-  const a3 = call("a", "a3");
-  running.get("a1")?.();
-  await a1;
-  await settle();
-  expect(begun).toEqual(["a1", "b1", "c1", "a3"]);
-  for (const end of running.values()) end();
-  await Promise.all([c1, a3]);
-  await expect(gate.pass("a", undefined, () => Promise.reject(new Error("failed")))).rejects.toThrow("failed");
-  const last = call("a", "a4");
-  await settle();
-  running.get("a4")?.();
-  await last;
+  expect(await refusal(canceled)).toBe("canceled");
+  await finish("b1", "a1", "a2");
+  // `a4` was there first, but `a` has just had its turn.
+  expect(begun.slice(3)).toEqual(["a3", "c1"]);
+  await finish("a3", "c1", "a4");
+  await Promise.all(calls);
+  // Failed calls free their slots.
+  for (let i = 0; i < 3; i += 1) await expect(pass({ caller: "a" }, () => Promise.reject(new Error("failed")))).rejects.toThrow("failed");
+  expect(begun.slice(5)).toEqual(["a4"]);
 });

@@ -4,7 +4,6 @@
  */
 
 import { InvariantError } from "../../../base/assert.ts";
-import { signalOf } from "../../../base/async/abort-listeners.ts";
 import { EtcdError, GrpcCode } from "../../../base/errors.ts";
 import { RowCorruptError } from "../../../mvcc/index.ts";
 import type { ConsoleContext, ConsoleService } from "../console.contract.ts";
@@ -14,7 +13,6 @@ import { keys, tree } from "./browse.ts";
 import { activity, changes } from "./changes.ts";
 import { collection } from "./collection.ts";
 import { compare } from "./compare.ts";
-import { ConcurrencyLimiter } from "./concurrency-limiter.ts";
 import type { ConsoleCore, ConsoleHandler, ConsoleParts } from "./console-core.ts";
 import { deleted, history } from "./history.ts";
 import { jobs } from "./jobs.ts";
@@ -29,7 +27,7 @@ import { deadJobs, jobRevisions } from "./queues/search.ts";
 import { discardAllTxn, jobTxn, pauseTxn, retryAllTxn } from "./queues/transactions.ts";
 import { series, times } from "./recorded-history.ts";
 import { ResponseCache } from "./response-cache.ts";
-import { LowPriorityScheduler } from "./scheduler.ts";
+import { gated, LowPriorityScheduler } from "./scheduler.ts";
 import { search } from "./search.ts";
 import { storage } from "./storage.ts";
 
@@ -66,8 +64,8 @@ const HANDLERS = {
 };
 
 /** More than a browser sends by itself, but few enough for quick responses. */
-const CALLS = { running: 16, perCaller: 6, waiting: 200 };
-const SEARCHES = { running: 2, perCaller: 1, waiting: 20 };
+const CALLS = { running: 16, waiting: 200 };
+const SEARCHES = { running: 2, waiting: 20 };
 
 /**
  * Cacheable calls: pages poll them, and callers with the same permissions get the same response.
@@ -104,12 +102,12 @@ const LASTING_MS: ReadonlyMap<ConsoleHandler, number> = new Map<ConsoleHandler, 
 export function createConsole(parts: ConsoleParts): ConsoleService {
   const core: ConsoleCore = { ...parts, scheduler: new LowPriorityScheduler(parts.member) };
   const handlers: ReadonlyMap<string, ConsoleHandler> = new Map(Object.entries(HANDLERS));
-  const calls = new ConcurrencyLimiter(CALLS);
+  const calls = gated(core.member.scheduler, CALLS);
   /** Searches scan every key, so a separate limit keeps them from blocking other calls. */
-  const searches = new ConcurrencyLimiter(SEARCHES);
+  const searches = gated(core.member.scheduler, SEARCHES);
   const shared = new ResponseCache(core.member.clock);
   const work = (handler: ConsoleHandler, request: unknown, context: ConsoleContext): Promise<object> =>
-    (SCANNING.has(handler) ? searches : calls).pass(context.caller, signalOf(context), () => handler(core, request, context));
+    (SCANNING.has(handler) ? searches : calls)(context, () => handler(core, request, context));
   return {
     async call(name, request, context) {
       const handler = handlers.get(name);

@@ -3,7 +3,13 @@
  * one time slice per event-loop iteration, however many there are. While the member is busy, the
  * scheduler also pauses after each slice.
  */
+import { abortError } from "../../../api/rpc-errors.ts";
+import { type AnySignal, signalOf } from "../../../base/async/abort-listeners.ts";
+import { EtcdError, GrpcCode } from "../../../base/errors.ts";
+import { Flow } from "../../../base/scheduler/flow.ts";
+import { Gate, type GateParts } from "../../../base/scheduler/gate.ts";
 import type { ServiceCore } from "../../../server/services/core.ts";
+import type { ConsoleContext } from "../console.contract.ts";
 
 /**
  * The member counts as busy if other work, or lack of CPU time, took this much of an iteration.
@@ -52,4 +58,27 @@ export class LowPriorityScheduler {
   #pause(): Promise<void> {
     return new Promise((resolve) => void this.#core.clock.timer(PAUSE_MS, resolve));
   }
+}
+
+/**
+ * Returns a function that runs up to `running` calls concurrently. Further calls wait, and their
+ * callers take turns. It rejects with console-busy if `waiting` calls already wait.
+ */
+export function gated({ clock, ledger }: GateParts, { running, waiting }: { readonly running: number; readonly waiting: number }) {
+  // Without an observer, the console's waits stay out of the clients' queue metrics.
+  const gate = new Gate({ clock, ledger, observer: undefined }, "scan", { capacity: running, keepsOrder: true });
+  return async <Result>(context: ConsoleContext, work: () => Promise<Result>): Promise<Result> => {
+    const flow = new Flow(context.caller);
+    if (!gate.tryEnter(flow)) {
+      if (gate.waiting >= waiting)
+        throw new EtcdError("console-busy", GrpcCode.ResourceExhausted, "too many concurrent console requests; try again");
+      const signal = signalOf(context);
+      await gate.enter(flow, signal).catch(() => Promise.reject(abortError(signal as AnySignal)));
+    }
+    try {
+      return await work();
+    } finally {
+      gate.leave();
+    }
+  };
 }
