@@ -1,17 +1,22 @@
 /** What a member with a console remembers although nobody has looked. */
+import { mkdtempDisposableSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
 import { expect, test } from "vitest";
 import { silentLogger } from "../../../src/base/logger.ts";
+import { systemDisk } from "../../../src/base/system/disk.ts";
 import { consoleServiceOf } from "../../../src/console/server/index.ts";
-import { ConsoleRecorder } from "../../../src/console/server/recorder/recorder.ts";
+import { ConsoleRecorder, type RecorderOptions } from "../../../src/console/server/recorder/recorder.ts";
 import { ServerMetrics } from "../../../src/observability/metrics/index.ts";
 import type { Server } from "../../../src/server/index.ts";
 import { startTestEtcd } from "../../../src/testing/index.ts";
 import { SimClock } from "../../../src/testing/simulation/sim-clock.ts";
+import { ManualClock } from "../../support/manual-clock.ts";
 import { eventually } from "../../support/waiting.ts";
 import { b64, consoleOf } from "./support.ts";
 
 /** Its clock stands still, so it takes no periodic sample. */
-function recorderOf(store: { revision: number }): Promise<ConsoleRecorder> {
+function recorderOf(store: { revision: number }, more: Partial<RecorderOptions> = {}): Promise<ConsoleRecorder> {
   return ConsoleRecorder.open({
     clock: new SimClock(),
     startedMs: 0,
@@ -19,6 +24,7 @@ function recorderOf(store: { revision: number }): Promise<ConsoleRecorder> {
     metrics: new ServerMetrics(),
     member: () => ({ store }) as Server,
     file: undefined,
+    ...more,
   });
 }
 
@@ -35,6 +41,26 @@ test("a revision has a time before the next sample, but not before it is written
   const now = memory.newest?.time;
   expect([8, 9, 10].map((revision) => memory.timeOf(revision))).toEqual([now, now, undefined]);
   await memory.close();
+});
+
+test("revision times are saved within ten seconds, so they survive a crash", async () => {
+  using directory = mkdtempDisposableSync(join(tmpdir(), "holdfast-times-"));
+  await using etcd = await startTestEtcd();
+  const clock = new ManualClock();
+  const options = { clock, member: () => etcd.server.server, file: { disk: systemDisk(), directory: directory.path } };
+  const crashed = await recorderOf({ revision: 0 }, options);
+  const { revision } = await etcd.client.put("a", "b");
+  for (let second = 0; second < 10; second += 1) {
+    await eventually("the next sample is scheduled", () => clock.pending > 0);
+    clock.advance(1000);
+  }
+  const restarted = await eventually("the file has the revision", async () => {
+    const loaded = await recorderOf({ revision: 0 }, { ...options, clock: new ManualClock(), member: () => undefined });
+    return loaded.newest?.revision === revision && loaded;
+  });
+  expect(restarted.timeOf(revision)).toBeTypeOf("number");
+  expect(restarted.timeOf(revision)).toBe(crashed.timeOf(revision));
+  await crashed.close();
 });
 
 test("revision times survive a restart, and metric series are available", async () => {

@@ -20,7 +20,8 @@ import { READING_MS, type SeriesImage, SeriesRing } from "./series.ts";
 import { TrafficWindow } from "./traffic-window.ts";
 
 const TICK_MS = 1000;
-const SAVE_MS = 600_000;
+/** A crash loses the timestamps since the last save. Only a new revision causes a save. */
+const SAVE_MS = 10_000;
 const FILE = "revision-times";
 
 export interface RecorderOptions {
@@ -47,6 +48,7 @@ export class ConsoleRecorder implements ConsoleMemory {
   /** The newest revision in the file. */
   #savedRevision = 0;
   #recording: Promise<void> | undefined;
+  #saving: Promise<void> | undefined;
   #closed = false;
 
   private constructor(options: RecorderOptions) {
@@ -99,6 +101,7 @@ export class ConsoleRecorder implements ConsoleMemory {
     this.#closed = true;
     this.#timer?.cancel();
     await this.#recording;
+    await this.#saving;
     await this.#save();
   }
 
@@ -123,7 +126,11 @@ export class ConsoleRecorder implements ConsoleMemory {
           await this.#process.refreshUsage();
           this.#series.add(readingOf({ server, metrics, process: this.#process.facts }), clock.wallMs());
         }
-        if (nowMs - this.#savedAtMs >= SAVE_MS) await this.#save();
+        // Not awaited, so that a slow disk leaves no gap in the samples.
+        if (nowMs - this.#savedAtMs >= SAVE_MS)
+          this.#saving ??= this.#save().finally(() => {
+            this.#saving = undefined;
+          });
       }
     } catch (error) {
       logger.warn({ error: String(error) }, "failed to record console metrics; the charts will have a gap");
