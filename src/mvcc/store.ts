@@ -660,11 +660,6 @@ export class MvccStore {
     return this.#hashes.all;
   }
 
-  /** Checks the whole index against itself; for tests. */
-  checkIndex(): void {
-    this.#index.check();
-  }
-
   // -- helpers --
 
   /** See `ReadSource`. */

@@ -1,4 +1,5 @@
 import { expect, test } from "vitest";
+import { SnapshotStorage } from "../../test/support/snapshot-storage.ts";
 import type { MemberId } from "../base/ids.ts";
 import { EMPTY_CONF } from "./confchange/change.ts";
 import type { Entry } from "./entry.ts";
@@ -52,7 +53,8 @@ test("a snapshot replaces the log and its configuration becomes the initial one"
 });
 
 test("the newest snapshot made is the one offered", () => {
-  const storage = filled(1, 1, 2);
+  const storage = new SnapshotStorage();
+  storage.append([entry(1, 1), entry(2, 1), entry(3, 2)]);
   expect(storage.snapshot()).toBeUndefined();
   storage.createSnapshot(3, CONF);
   storage.createSnapshot(2, CONF);

@@ -186,15 +186,6 @@ export class MemoryStorage implements RaftStorage {
     this.#packedBefore = 0;
     this.#entries = [];
   }
-
-  /** Makes a snapshot at the applied `index` available to followers, unless a newer one exists. */
-  createSnapshot(index: LogIndex, confState: ConfState): SnapshotMetadata {
-    const term = this.term(index);
-    assert(term !== undefined, "the snapshot index is outside the log");
-    const snapshot = { index, term, confState };
-    if (this.#snapshot === undefined || this.#snapshot.index < index) this.#snapshot = snapshot;
-    return snapshot;
-  }
 }
 
 /**

@@ -10,6 +10,7 @@ import { type Backend, createBatch, MemoryStorage } from "../../src/storage/back
 import { eagerSlicer } from "./encoded-range.ts";
 import { ModelDisk } from "./model-disk.ts";
 import { openModelStore } from "./model-store.ts";
+import { checkIndex } from "./tree-check.ts";
 
 const KEYS = 300;
 const OPEN_READS_MAX = 4;
@@ -62,7 +63,7 @@ export class EncodedTwin {
     await Promise.all([...this.#reads, this.#merging]);
     if (this.#failure !== undefined) throw new Error(`seed ${this.#seed}: ${this.#failure}`, { cause: this.#failure });
     if (this.#store.readerCount > 0) throw new Error(`seed ${this.#seed}: a finished read still pins its revision`);
-    this.#store.checkIndex();
+    checkIndex(this.#store);
     await this.#backend.close();
     return this.#counts;
   }

@@ -28,6 +28,7 @@ import { FakeBackend } from "./fake-backend.ts";
 import { prefetch } from "./mvcc-harness.ts";
 import { ModelError, type ModelEvent, MvccModel } from "./mvcc-model.ts";
 import { AWKWARD_KEYS, isReadOnly, RequestMaker } from "./mvcc-requests.ts";
+import { checkIndex } from "./tree-check.ts";
 
 export interface TwinOptions {
   readonly seed: number;
@@ -611,17 +612,17 @@ export class MvccTwin {
       await this.#backend.write(batch);
       this.store.written(batch);
     }
-    this.store.checkIndex();
+    checkIndex(this.store);
     const { bytesInUse, keyCount } = this.store;
     this.#same("keys", keyCount, this.#model.keyCount);
     if (!this.store.compactionPending) this.#same("bytes", bytesInUse, this.#model.bytesInUse);
     await this.#openAgain();
     this.#model.restart();
     this.#same("after a restart", { bytesInUse: this.store.bytesInUse, keyCount: this.store.keyCount }, { bytesInUse, keyCount });
-    this.store.checkIndex();
+    checkIndex(this.store);
     // What it left out is as it was written, and all there.
     await this.store.readUnread({ turn: () => Promise.resolve() });
-    this.store.checkIndex();
+    checkIndex(this.store);
   }
 
   async #openAgain(): Promise<void> {

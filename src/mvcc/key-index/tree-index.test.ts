@@ -1,5 +1,6 @@
 import { describe, expect, it } from "vitest";
 import { amount } from "../../../test/support/amounts.ts";
+import { checkTree } from "../../../test/support/tree-check.ts";
 import type { KeyString } from "../../base/bytes/bytes.ts";
 import { type Random, seededRandom } from "../../base/random.ts";
 import { PositionList } from "./position-list.ts";
@@ -160,7 +161,7 @@ function play(
     if (visible !== undefined) expect(current(index)).toEqual(visible);
 
     if (step % options.everything === 0) {
-      index.check();
+      checkTree(index);
       const [from, to] = bounds();
       expect(index.size).toBe(naive.changes.size);
       expect(index.live).toBe(naive.range("" as KeyString, undefined, NEWEST).length);
@@ -172,7 +173,7 @@ function play(
       }
     }
   }
-  index.check();
+  checkTree(index);
 }
 
 describe("TreeIndex against its naive twin", () => {
@@ -203,19 +204,19 @@ describe("TreeIndex", () => {
         revision += 1;
         index.put(keyOf(n), revision, 0);
       }
-      index.check();
+      checkTree(index);
       expect(index.live).toBe(count);
       expect(index.count(keyOf(10), keyOf(9010))).toBe(9000);
       const before = new PositionList();
       expect(index.removeRange(keyOf(10), keyOf(count - 10), revision + 1, 0, before)).toBe(count - 20);
-      index.check();
+      checkTree(index);
       // The deletions go in the order of the keys, then in no order: both ends of the tree shrink.
       for (const n of numbers) index.prune(keyOf(n), revision + 2);
-      index.check();
+      checkTree(index);
       expect(index.size).toBe(20);
       index.removeRange("" as KeyString, undefined, revision + 3, 0, new PositionList());
       for (const n of numbers) index.prune(keyOf(n), revision + 4);
-      index.check();
+      checkTree(index);
       expect([index.size, index.live]).toEqual([0, 0]);
       index.put(keyOf(1), revision + 5, 0);
       expect(index.live).toBe(1);
@@ -235,10 +236,10 @@ describe("TreeIndex", () => {
       revision += 1;
       index.put(key, revision, 0);
       naive.put(key, revision, 0);
-      if (revision % 50 === 0) index.check();
+      if (revision % 50 === 0) checkTree(index);
     }
     const isSame = (): void => {
-      index.check();
+      checkTree(index);
       expect(collect(index, "" as KeyString, undefined, NEWEST, 100).map(([key]) => key)).toEqual(naive.keys());
     };
     isSame();
@@ -309,6 +310,6 @@ describe("TreeIndex", () => {
     }
     expect(listOf(positions)).toEqual(expected);
     expect(countAt(index, keyOf(0), undefined, at, 2)).toBe(3000);
-    index.check();
+    checkTree(index);
   });
 });

@@ -28,7 +28,6 @@
  * Results are returned in fields of the index ("registers"), because an object per lookup would
  * cost more than the lookup. They are valid until the next call.
  */
-import { assert } from "../../base/assert.ts";
 import type { KeyString } from "../../base/bytes/bytes.ts";
 import { undoubled } from "../../base/collections/undoubled.ts";
 import {
@@ -47,7 +46,6 @@ import { QUAD, staysAtCompaction } from "./key-index.ts";
 import { weightOfKeys } from "./key-weight.ts";
 import type { PositionList } from "./position-list.ts";
 import { type BuiltTree, TreeBuilder } from "./tree-builder.ts";
-import { checkTree } from "./tree-check.ts";
 import {
   beginAt,
   CREATE,
@@ -414,12 +412,6 @@ export class TreeIndex {
     const leaf = this.#shape.leafOf(key);
     const slot = searchLeaf(leaf, key);
     if (isFound(leaf, key)) dropOldest(leaf, slot, count);
-  }
-
-  /** Recomputes every count and bound. For tests, through `verify`. */
-  check(): void {
-    checkTree(this.#shape);
-    assert(this.#liveKeyBytes === liveKeyBytesOf(this.root), "tree has a wrong length of its live keys");
   }
 
   // -- finding --

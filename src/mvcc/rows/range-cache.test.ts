@@ -1,4 +1,5 @@
 import { describe, expect, test } from "vitest";
+import { checkTree } from "../../../test/support/tree-check.ts";
 import { KeyValue, RangeResponse } from "../../api/index.ts";
 import type { KeyString } from "../../base/bytes/bytes.ts";
 import { seededRandom } from "../../base/random.ts";
@@ -58,7 +59,7 @@ describe("the cache of key-values in wire form", () => {
     }
     // Most of 600 pairs of 190 bytes on average do not fit.
     expect(full).toBeLessThan(20);
-    index.check();
+    checkTree(index);
   });
 
   test("counts per-entry overhead against its size limit", () => {

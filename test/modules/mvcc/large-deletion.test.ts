@@ -8,6 +8,7 @@ import { type Backend, type BackendBatch, createBatch, MemoryStorage } from "../
 import { ModelDisk } from "../../support/model-disk.ts";
 import { openModelStore } from "../../support/model-store.ts";
 import { deleteOf, deleteOp, MvccHarness, putOf, putOp } from "../../support/mvcc-harness.ts";
+import { checkIndex } from "../../support/tree-check.ts";
 
 const UNANSWERED = { isAnswered: false };
 const NO_LEASES = { exists: () => false, leaseOf: () => 0n as never };
@@ -51,7 +52,7 @@ describe("the memory of a deletion", () => {
     const prepared = await store.prepareDeleteRange(deleteOf("\0", "\0"), UNANSWERED);
     prepared.commit();
     await write(prepared.batch);
-    store.checkIndex();
+    checkIndex(store);
     expect([store.keyCount, store.rowCount]).toEqual([0, (versions + 1) * KEYS]);
     for (const [i, deleted] of (await measure()).entries()) {
       expect(live[i]).toBeGreaterThan(90);

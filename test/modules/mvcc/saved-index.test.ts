@@ -7,6 +7,7 @@ import { TreeIndex } from "../../../src/mvcc/key-index/tree-index.ts";
 import { RowList } from "../../../src/mvcc/rows/row-list.ts";
 import type { Rows } from "../../../src/mvcc/rows/rows.ts";
 import { restoreIndex, saveIndex } from "../../../src/mvcc/saved-index.ts";
+import { checkTree } from "../../support/tree-check.ts";
 
 const slicer = new Slicer({ nowMs: () => 0, yieldNow: () => Promise.resolve() });
 
@@ -51,7 +52,7 @@ test("the long histories of one leaf are saved in several blocks, and restored",
   );
   expect(Math.max(...sizes)).toBeLessThan(1 << 20);
   const index = new TreeIndex(tree);
-  index.check();
+  checkTree(index);
   for (let sub = 0; sub < 20; sub += 1) {
     expect(index.findAt(`key/${sub}` as KeyString, 1234)).toBe(true);
     expect([index.main, index.sub, index.version]).toEqual([1234, sub, 1234]);

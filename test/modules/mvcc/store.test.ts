@@ -33,6 +33,7 @@ import {
   reasonOfAsync,
   txnOp,
 } from "../../support/mvcc-harness.ts";
+import { checkIndex } from "../../support/tree-check.ts";
 
 /** The harness over a store with these faults; over the sound one without any. */
 async function harnessWith(...mutants: string[]): Promise<typeof MvccHarness> {
@@ -178,7 +179,7 @@ describe("transactions", () => {
       const taken = h.txn({ success: [rangeOp("a")], failure: [op] });
       expect(taken.response.succeeded).toBe(true);
     }
-    h.store.checkIndex();
+    checkIndex(h.store);
   });
 
   it("BV3: of several reasons the first operation's wins, and a lease is looked at before a key", async () => {
@@ -711,7 +712,7 @@ describe("reads", () => {
     expect(intact).toBe(!planted);
     expect(h.store.readerCount).toBe(0);
     expect(await reasonOfAsync(async () => await h.range("k", "l", { revision }))).toBe("compacted");
-    h.store.checkIndex();
+    checkIndex(h.store);
   });
 
   it("a signal ends a long read with its reason", async () => {
@@ -983,7 +984,7 @@ describe("compaction", () => {
           events.map((event) => (event.includes(`@${target} was`) ? event.slice(0, event.indexOf(" was")) : event));
         expect(await h.events(target)).toEqual(withoutPrevious(seen));
         expect(await Promise.all([3, 4, 5, 6, 7].filter((r) => r >= target).map(async (r) => await h.all(r)))).toEqual(states);
-        h.store.checkIndex();
+        checkIndex(h.store);
         await h.crash();
         expect(await h.events(target)).toEqual(withoutPrevious(seen));
         expect(h.store.compactionPending).toBe(false);

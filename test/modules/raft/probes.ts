@@ -6,23 +6,15 @@
 import { EMPTY_BYTES, utf8Bytes } from "../../../src/base/bytes/bytes.ts";
 import { type MemberId, NO_MEMBER } from "../../../src/base/ids.ts";
 import { seededRandom } from "../../../src/base/random.ts";
-import {
-  EMPTY_CONF,
-  type Entry,
-  encodeConfChange,
-  MemoryStorage,
-  type Message,
-  type RaftConfig,
-  RawNode,
-  type Ready,
-} from "../../../src/raft/index.ts";
+import { EMPTY_CONF, type Entry, encodeConfChange, type Message, type RaftConfig, RawNode, type Ready } from "../../../src/raft/index.ts";
+import { SnapshotStorage } from "../../support/snapshot-storage.ts";
 
 export const id = (n: number): MemberId => BigInt(n) as MemberId;
 export const entry = (index: number, term: number, text = ""): Entry => ({ term, index, type: "normal", data: utf8Bytes(text) });
 
 export interface Hand {
   readonly node: RawNode;
-  readonly storage: MemoryStorage;
+  readonly storage: SnapshotStorage;
   /** Takes all work, does what the disk has to do, and answers everything that may be sent. */
   work(): Message[];
   /** The next portion of work, not done. */
@@ -45,7 +37,7 @@ export function makeHand(
   } = {},
 ): Hand {
   const { voters = 3, terms = [], commit = 0 } = options;
-  const storage = new MemoryStorage();
+  const storage = new SnapshotStorage();
   storage.append(terms.map((term, i) => entry(i + 1, term)));
   storage.append(options.entries ?? []);
   storage.setHardState({ term: options.term ?? terms[terms.length - 1] ?? 0, vote: NO_MEMBER, commit });

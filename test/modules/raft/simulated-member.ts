@@ -17,12 +17,12 @@ import {
   type Entry,
   encodeConfChange,
   type HardState,
-  MemoryStorage,
   type Message,
   type RaftConfig,
   RawNode,
   type Ready,
 } from "../../../src/raft/index.ts";
+import { SnapshotStorage } from "../../support/snapshot-storage.ts";
 
 export interface MachineState {
   /** Applied entries, from index 1 on. */
@@ -55,7 +55,7 @@ export class SimulatedMember {
    * What is on disk. Commit-only hard states that were not synced may be lost in a crash: `synced`
    * is what cannot.
    */
-  storage: MemoryStorage;
+  storage: SnapshotStorage;
   #hardState: HardState = EMPTY_HARD_STATE;
   #synced: HardState = EMPTY_HARD_STATE;
   /** Handed out by raft, not on disk yet, oldest first. */
@@ -77,7 +77,7 @@ export class SimulatedMember {
     this.id = config.id;
     this.#config = config;
     this.#random = random;
-    this.storage = new MemoryStorage();
+    this.storage = new SnapshotStorage();
     this.#confs = [{ index: 0, confState }];
   }
 
@@ -118,7 +118,7 @@ export class SimulatedMember {
   /** Crashes, and its disk is replaced by an empty one. It knows that. */
   loseDisk(): void {
     this.crash();
-    this.storage = new MemoryStorage();
+    this.storage = new SnapshotStorage();
     this.#hardState = EMPTY_HARD_STATE;
     this.#synced = EMPTY_HARD_STATE;
     this.applied = [];

@@ -1,8 +1,9 @@
-/** Recomputes every count and bound of the tree index, for tests. */
-import { assert } from "../../base/assert.ts";
-import type { KeyString } from "../../base/bytes/bytes.ts";
-import { changeAt, changeCount } from "./key-changes.ts";
-import { QUAD } from "./key-index.ts";
+/** Recomputes every count and bound of the tree index. */
+import { assert } from "../../src/base/assert.ts";
+import type { KeyString } from "../../src/base/bytes/bytes.ts";
+import { changeAt, changeCount } from "../../src/mvcc/key-index/key-changes.ts";
+import { QUAD } from "../../src/mvcc/key-index/key-index.ts";
+import type { TreeIndex } from "../../src/mvcc/key-index/tree-index.ts";
 import {
   endAt,
   headOf,
@@ -14,12 +15,19 @@ import {
   LEAF_KEYS_MAX,
   type Leaf,
   LIVE,
+  liveKeyBytesOf,
   MAIN,
   type Node,
-} from "./tree-node.ts";
-import type { TreeShape } from "./tree-shape.ts";
+} from "../../src/mvcc/key-index/tree-node.ts";
+import type { MvccStore } from "../../src/mvcc/store.ts";
 
-export function checkTree({ root, size: expectedSize, memory }: TreeShape): void {
+export function checkIndex({ indexSize: index }: Pick<MvccStore, "indexSize">): void {
+  // It is the whole index. `instanceof` would fail for a mutant, which has its own class.
+  checkTree(index as TreeIndex);
+}
+
+export function checkTree(index: TreeIndex): void {
+  const { root } = index;
   let leaf: Leaf | undefined;
   let size = 0;
   let keyCapacity = 0;
@@ -81,6 +89,8 @@ export function checkTree({ root, size: expectedSize, memory }: TreeShape): void
   };
   walk(root, undefined, undefined);
   assert((leaf as Leaf | undefined)?.next === undefined, "last leaf has a successor");
-  assert(size === expectedSize, "tree has a wrong key count");
+  assert(size === index.size, "tree has a wrong key count");
+  const { memory } = leaf as Leaf;
   assert(keyCapacity === memory.keyCapacity && historySlotBytes === memory.historySlotBytes, "tree has a wrong count of its memory");
+  assert(index.liveKeyBytes === liveKeyBytesOf(root), "tree has a wrong length of its live keys");
 }
