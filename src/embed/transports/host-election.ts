@@ -99,7 +99,7 @@ export class HostElection {
     // Only at the start, because a later change of the host must not end a running process.
     if (this.#host === undefined) this.#checkProtection(host.pid, host.options);
     this.#host = host;
-    if (host.handsOver === true && outranks(options, host.options)) {
+    if (outranks(options, host.options)) {
       if (!outranks(directory.request ?? {}, host.options)) directory.setRequest(options);
       return false;
     }

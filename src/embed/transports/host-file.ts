@@ -23,7 +23,7 @@ export interface HostFacts {
   /** The host's `address` option. */
   readonly address: string | undefined;
   readonly options: HostOptions;
-  /** It hands the member over to a process that outranks it. */
+  /** Always true. A process of 0.10.0 requests the member only from a host that has it. */
   readonly handsOver?: boolean | undefined;
   /** Undefined until the member is ready. */
   readonly member: MemberFacts | undefined;

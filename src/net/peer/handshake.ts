@@ -22,14 +22,13 @@ export const SNAPSHOT_PATH = "/raft/snapshot";
 
 /**
  * Declares that this member appends a proposal only in the term in which it was made (see Raft
- * `#handlePropose`). Retries of lost proposals depend on that, so a peer without it is rejected.
+ * `#handlePropose`). Every supported peer does, but 0.10.0 rejects a peer without this header.
  */
 const PROPOSALS_HEADER = "X-Holdfast-Proposals";
 const IN_THEIR_TERM = "in-their-term";
 
 /** The sender's release of holdfast. A peer may omit it, so no check may require it. */
 export const RELEASE_HEADER = "X-Holdfast-Release";
-const OUTDATED_PEER = "the dialling member runs an outdated release of holdfast; stop all members, and upgrade them together";
 
 /** In a request and in the 101 response. A member that sends it understands stamp frames. */
 export const INSTANCE_HEADER = "X-Holdfast-Instance";
@@ -108,7 +107,6 @@ export function checkHandshake(
   if (members.isRemoved(from)) return refusal(410, "removed member");
   // Two processes with one identity: neither may feed the other.
   if (from === self.memberId) return refusal(404, "invalid from");
-  if (headerText(headers, PROPOSALS_HEADER.toLowerCase()) !== IN_THEIR_TERM) return refusal(412, OUTDATED_PEER);
   return { ok: true, from, peerUrls: parsePeerUrls(headerText(headers, "x-peerurls")) };
 }
 

@@ -61,13 +61,10 @@ it("the application gets the member although several scripts compete, and a scri
   for (const { replica } of scripts) await replica.close();
 });
 
-it("beside a host file of an earlier release, which does not hand over, the application warns", async () => {
+it("the host file has handsOver, without which a process of 0.10.0 does not request the member", async () => {
   const deployment = await Deployment.create();
-  const script = await joined(deployment, {});
-  const { handsOver: _unknown, ...released } = JSON.parse(readFileSync(hostFileOf(deployment), "utf8")) as HostFacts;
-  writeFileSync(hostFileOf(deployment), JSON.stringify(released));
-  const app = await joined(deployment, backupOf(deployment));
-  expect([script.replica.isHost, app.warnings]).toEqual([true, [expect.stringContaining("in effect: backupUrl;")]]);
+  await joined(deployment, {});
+  expect(JSON.parse(readFileSync(hostFileOf(deployment), "utf8"))).toMatchObject({ handsOver: true });
 });
 
 it("processes that each have what the other lacks keep their host, and warn of each option", async () => {

@@ -2,10 +2,11 @@ import * as http from "node:http";
 import * as net from "node:net";
 import { afterEach, describe, expect, test } from "vitest";
 import { EtcdError, GrpcCode } from "../../../src/base/errors.ts";
-import type { ClusterId } from "../../../src/base/ids.ts";
+import type { ClusterId, MemberId } from "../../../src/base/ids.ts";
 import { HOLDFAST_VERSION } from "../../../src/base/system/build-info.ts";
 import { systemClock } from "../../../src/base/system/clock.ts";
 import { FrameKind, smallFrame } from "../../../src/net/peer/frame.ts";
+import { dialHeaders, RAFT_PROTOCOL } from "../../../src/net/peer/handshake.ts";
 import { fetchMembers, fetchVersion, NoMembersError } from "../../../src/net/peer/index.ts";
 import { encodeMessages } from "../../../src/net/peer/message-codec.ts";
 import { freePorts } from "../../support/free-ports.ts";
@@ -327,7 +328,6 @@ describe("rejections", () => {
         headers: {
           Connection: "Upgrade",
           Upgrade: path === "/raft/snapshot" ? "holdfast-snapshot/2" : "holdfast-raft/1",
-          "X-Holdfast-Proposals": "in-their-term",
           "X-Server-From": "1",
           "X-Server-Version": "3.7.1",
           "X-Min-Cluster-Version": "3.0.0",
@@ -352,9 +352,13 @@ describe("rejections", () => {
     });
   }
 
+  test("a dialler sends the header without which 0.10.0 rejects it", () => {
+    const self = { clusterId: 1n as ClusterId, memberId: 1n as MemberId, serverVersion: "3.7.0" };
+    expect(dialHeaders(self, 2n as MemberId, [], RAFT_PROTOCOL)).toMatchObject({ "X-Holdfast-Proposals": "in-their-term" });
+  });
+
   test.each([
     ["all right, without the name of its release", {}, 101, ""],
-    ["may append a proposal in a later term", { "X-Holdfast-Proposals": "" }, 412, expect.stringContaining("outdated release")],
     ["one of several protocols", { Upgrade: "holdfast-raft/9, holdfast-raft/1" }, 101, ""],
     ["another protocol", { Upgrade: "holdfast-raft/9" }, 412, "incompatible version"],
     ["no version", { "X-Server-Version": "" }, 412, "incompatible version"],
@@ -456,7 +460,6 @@ describe("hostile peers", () => {
         headers: {
           Connection: "Upgrade",
           Upgrade: path === "/raft/snapshot" ? "holdfast-snapshot/2" : "holdfast-raft/1",
-          "X-Holdfast-Proposals": "in-their-term",
           "X-Server-From": options.from ?? "1",
           "X-Server-Version": "3.7.1",
           "X-Min-Cluster-Version": "3.0.0",

@@ -403,7 +403,6 @@ describe("hostile snapshot senders", () => {
         headers: {
           Connection: "Upgrade",
           Upgrade: "holdfast-snapshot/2",
-          "X-Holdfast-Proposals": "in-their-term",
           "X-Server-From": "1",
           "X-Server-Version": "3.7.1",
           "X-Min-Cluster-Version": "3.0.0",
