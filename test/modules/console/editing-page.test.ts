@@ -96,6 +96,34 @@ describe("editing in the console", { timeout: 300_000 }, () => {
     });
   });
 
+  it("edits bytes that are both text and MessagePack only by choice", async () => {
+    const packed = { url: "https://example.com/".padEnd(148, "a"), large: 40_000, small: 50 };
+    for (const [key, value] of Object.entries(packed)) await shared.client.withValues(msgpack()).put(`both/${key}`, value);
+    await shared.client.put("both/text", "Übung");
+    await use("#/keys/", async (page) => {
+      for (const key of ["url", "large"] as const) {
+        await open(page, `both/${key}`);
+        await button(page, "Edit").click();
+        await page.sees(page.page.getByRole("dialog", { name: "This value may be MessagePack" }));
+        await page.press("Enter");
+        await button(page, "MessagePack").click();
+        await page.sees(page.page.getByRole("region", { name: "Value" }).getByText(JSON.stringify(packed[key]), { exact: true }));
+      }
+      await button(page, "Edit").click();
+      await button(page, "Edit as text").click();
+      await page.sees(editor(page));
+      await replace(page, "both/text", "Übungen");
+      await open(page, "both/small");
+      await button(page, "Edit").click();
+      await editor(page).fill("3");
+      await page.press("Control+s");
+      await page.sees(/− 2\s+\+ 3/);
+      await page.sees("In MessagePack, this value is the number 50.");
+      await button(page, "Save as text").click();
+      await eventually("the text is saved", async () => (await valueAt("both/small")) === "3");
+    });
+  });
+
   it("previews an edit at the end of a long value", async () => {
     await shared.client.put("long", `${"x".repeat(999)}\n`.repeat(300));
     await use("#/keys/?key=long", async (page) => {
@@ -127,7 +155,7 @@ describe("editing in the console", { timeout: 300_000 }, () => {
       }
       await shared.client.put("draft/a", "theirs");
       await editor(page).press("Control+s");
-      await button(page, "Save").click();
+      await button(page, "Save as text").click();
       await page.sees("Not saved");
       expect(await page.page.evaluate("document.activeElement.matches('.editor')")).toBe(true);
       await otherKey();
@@ -175,7 +203,7 @@ describe("editing in the console", { timeout: 300_000 }, () => {
       await editor(page).fill("2");
       await first.close();
       await page.press("Control+s");
-      await button(page, "Save").click();
+      await button(page, "Save as text").click();
       await button(page, "Overwrite their changes").click();
       await page.sees("A key without a lease never expires.");
       expect(await valueAt("ended/edited")).toBeUndefined();

@@ -21,5 +21,5 @@ it("cuts cycles, and values that shared references make huge", () => {
 });
 
 it("leaves text and other binary values alone", () => {
-  for (const bytes of ["7", "{}", "\x89PNG\r\n", "\xdd\xff\xff\xff\xff", "\xa1ab"]) expect(msgpackAsJson(bytes)).toBeUndefined();
+  for (const bytes of ["77", "{}", "\x89PNG\r\n", "\xdd\xff\xff\xff\xff", "\xa1ab"]) expect(msgpackAsJson(bytes)).toBeUndefined();
 });

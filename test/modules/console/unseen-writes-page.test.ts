@@ -97,7 +97,7 @@ describe("the console writes only what the user has seen", { timeout: 120_000 },
   });
 
   it("does not undo an earlier write in place of a compacted deletion", async () => {
-    await putAll(shared.client, ["earlier", "compacted/a"]);
+    await putAll(shared.client, ["earlier", "compacted/a"], "one");
     await use("#/keys/compacted/?key=earlier", async (page) => {
       await draft(page, "edited");
       await page.press("Control+s");

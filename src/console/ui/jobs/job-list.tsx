@@ -83,7 +83,8 @@ export function fromNow(time: number): string {
 function previewOf({ key, value, size: bytes }: KeyRow): string {
   if (isSecret(fromBase64(key))) return texts.opaquePayload("hidden", size(bytes));
   const start = fromBase64(value ?? "");
+  const packed = toText(start) === undefined ? msgpackAsJson(start) : undefined;
   // Drop a final character that the truncation split.
-  const readable = start.length < bytes ? start.replace(/[\xc0-\xff][\x80-\xbf]{0,3}$/, "") : (msgpackAsJson(start) ?? start);
+  const readable = start.length < bytes ? start.replace(/[\xc0-\xff][\x80-\xbf]{0,3}$/, "") : (packed ?? start);
   return (recognise(readable).form === "hex" ? undefined : toText(readable)) ?? texts.opaquePayload("binary", size(bytes));
 }

@@ -1,6 +1,6 @@
 /** Shows a payload of the client's MessagePack codec as JSON. */
 import { Unpackr } from "msgpackr/unpack-no-eval";
-import { type ByteText, fromText, toArray, toText } from "../bytes/byte-text.ts";
+import { type ByteText, fromText, toArray } from "../bytes/byte-text.ts";
 
 /** With shared references, a few bytes can stand for a value of any size or depth. */
 const CHARACTERS_MAX = 60_000;
@@ -12,9 +12,8 @@ export function unpack(bytes: Uint8Array): unknown {
   return new Unpackr({ structuredClone: true, useRecords: true }).unpack(bytes);
 }
 
-/** Returns UTF-8, or undefined unless `bytes` is one whole MessagePack value that is not also text. */
+/** Returns UTF-8, or undefined unless `bytes` is one whole MessagePack value. */
 export function msgpackAsJson(bytes: ByteText): ByteText | undefined {
-  if (toText(bytes) !== undefined) return undefined;
   try {
     return fromText(new JsonWriter().write(new Unpackr({ structuredClone: true, mapsAsObjects: false }).unpack(toArray(bytes)), []));
   } catch {

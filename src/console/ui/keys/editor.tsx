@@ -55,6 +55,7 @@ export function Editor({ from, current, close, saved }: EditorProps) {
 
   const value = fromText(!keepsOneLine ? text : !isDirty ? stored : onOneLine(text, stored));
   const isJson = recognise(from.value).form === "json";
+  const mayBeNumber = from.value.length === 1;
   const problem = isJson ? jsonProblem(text) : undefined;
   // That save was guarded by `base`, so only the very next version can be its result.
   const isOwn = (one: StoredKey | undefined): one is StoredKey =>
@@ -142,6 +143,7 @@ export function Editor({ from, current, close, saved }: EditorProps) {
         </Secret>
       )}
       {problem !== undefined && <p class="warning">{texts.invalidJson(problem)}</p>}
+      {mayBeNumber && <p class="warning">{`${texts.msgpackNumber(from.value.charCodeAt(0))} ${texts.msgpackEffect}`}</p>}
       {inCollection.value?.isRecord && <p class="warning">{texts.recordUnchecked}</p>}
       <footer>
         {step === "type" ? (
@@ -151,7 +153,7 @@ export function Editor({ from, current, close, saved }: EditorProps) {
         ) : (
           <>
             <button type="submit" class="main" disabled={isBusy} ref={focusNow} onClick={ignoreSecondClick}>
-              {conflicting === undefined ? texts.save : texts.replaceTheirs}
+              {conflicting !== undefined ? texts.replaceTheirs : mayBeNumber ? texts.saveAsText : texts.save}
             </button>
             <button type="button" onClick={() => setStep("type")}>
               {texts.continueEditing}

@@ -7,6 +7,7 @@ import { recognise } from "../bytes/values.ts";
 import type { KeyChange } from "../contract.ts";
 import { memberNow } from "../member/about.ts";
 import { callV3 } from "../member/calls.ts";
+import { confirmed } from "../member/confirmation.ts";
 import { useFullPage } from "../member/full-pages.ts";
 import { oneKey } from "../member/permissions.ts";
 import { useFresh } from "../member/polling.ts";
@@ -42,7 +43,7 @@ export function KeyView({ bytes, generation }: { readonly bytes: ByteText; reado
   const whyNot = { edit: whyNotDelete ?? known.readOnlyReason, delete: whyNotDelete };
   const begin = (name: "edit" | "delete"): void => {
     if (found !== undefined && task === undefined && !known.isManaged && whyNot[name] === undefined)
-      whenUnlocked(() => setTask({ name, from: found }));
+      whenUnlocked(async () => (name === "delete" || (await isMeantAsText(found.value))) && setTask({ name, from: found }));
   };
   const reload = (): void => {
     read.reload();
@@ -95,6 +96,16 @@ export function KeyView({ bytes, generation }: { readonly bytes: ByteText; reado
       </details>
     </article>
   );
+}
+
+/**
+ * An edit as text would damage MessagePack, so the user decides what the bytes are. Every single
+ * character is also MessagePack, and is too common for a dialog: the editor warns about those.
+ */
+async function isMeantAsText(value: ByteText): Promise<boolean> {
+  // If the decoder fails to load, the value may be either.
+  if (value.length === 1 || (await asMsgpack(value).catch(() => "")) === undefined) return true;
+  return confirmed({ title: texts.mayBeMsgpack, paragraphs: [texts.msgpackEffect], verb: texts.editAsText, otherwise: texts.close });
 }
 
 function Facts({ found, time }: { readonly found: StoredKey; readonly time: number | undefined }) {

@@ -2,7 +2,6 @@
 import type { ComponentChildren } from "preact";
 import { useEffect, useState } from "preact/hooks";
 import { size } from "../bytes/amounts.ts";
-import { asMsgpackNumber } from "../bytes/as-msgpack.ts";
 import { type ByteText, toArray, toText } from "../bytes/byte-text.ts";
 import { type Form, hexLines, prettyJson, recognise } from "../bytes/values.ts";
 import { useYaml } from "../kubernetes/as-yaml.ts";
@@ -33,11 +32,11 @@ export function ValueView({ found, msgpack, children }: ValueViewProps) {
   }, [key]);
   const yaml = useYaml(value);
   const plainForms = yaml === undefined ? [known.form] : formsOf(known.form === "yaml" && yaml === "" ? "hex" : known.form, value);
-  // A short text may be a number: the bytes do not show which codec has written them.
-  const number = asMsgpackNumber(value)?.toString();
-  const forms: readonly Form[] = msgpack !== undefined ? ["msgpack", ...plainForms] : number ? [...plainForms, "msgpack"] : plainForms;
+  // Bytes that are both text and MessagePack open as text.
+  const forms =
+    msgpack === undefined ? plainForms : plainForms.toSpliced(toText(value) === undefined ? 0 : plainForms.length, 0, "msgpack");
   const chosen = form !== undefined && forms.includes(form) ? form : (forms[0] as Form);
-  const whole = chosen === "yaml" ? (yaml ?? "") : chosen === "msgpack" ? (msgpack ?? number ?? "") : value;
+  const whole = chosen === "yaml" ? (yaml ?? "") : chosen === "msgpack" ? (msgpack ?? "") : value;
   const isCut = !all && whole.length > FIRST_BYTES;
   const part = isCut ? whole.slice(0, FIRST_BYTES) : whole;
   return (

@@ -82,7 +82,7 @@ async function compare(before: ByteText, after: ByteText): Promise<Compared> {
 /** Decodes Kubernetes objects and MessagePack, unless that would hide the difference. */
 async function decode(before: ByteText, after: ByteText): Promise<readonly [ByteText, ByteText]> {
   const one = async (bytes: ByteText): Promise<ByteText> =>
-    (await asYaml(bytes)) || (bytes.length <= MSGPACK_MAX && (await asMsgpack(bytes))) || bytes;
+    (await asYaml(bytes)) || (bytes.length <= MSGPACK_MAX && toText(bytes) === undefined && (await asMsgpack(bytes))) || bytes;
   const [from, to] = await Promise.all([one(before), one(after)]);
   return from === to || toText(from) === undefined || toText(to) === undefined ? [before, after] : [from, to];
 }
