@@ -1,31 +1,40 @@
 /** The Locks page names no waiter as a holder, and no address breaks the console. */
 import { describe, expect, it } from "vitest";
 import { openSession } from "../../../src/client/concurrency/index.ts";
+import { createClient } from "../../../src/client/index.ts";
 import { isGone, signIn, unlock, withBrowser } from "./page-steps.ts";
 import { addUser, memberWithConsole } from "./queue-support.ts";
 
 const use = withBrowser();
 
 describe("Locks", { timeout: 300_000 }, () => {
-  it("shows that an etcd client waits for an older key under its lock's name", async () => {
+  it("does not guess whether a client waits for an older key under its lock's name", async () => {
     await using member = await memberWithConsole();
     const { client } = member;
     await using inner = await client.lease({ ttlSeconds: 600 });
-    await using outer = await client.lease({ ttlSeconds: 600 });
-    // The keys that `etcdctl lock orders/42` and `etcdctl lock orders` write.
+    await using remote = createClient({ endpoints: member.clientUrls });
+    await using outer = await openSession(remote);
     await client.put(`orders/42/${inner.id.toString(16)}`, "", { lease: inner.id });
-    await client.put(`orders/${outer.id.toString(16)}`, "", { lease: outer.id });
+    // It holds the lock. `etcdctl lock orders` writes the same key and value, but waits.
+    await outer.mutex("orders").lock();
     await using session = await openSession(client, { identity: "web-1" });
     await client.put("users/data", "");
     await session.mutex("users").lock();
     await use(member, "locks/orders", async (page) => {
       const claims = page.page.locator(".queue > li");
-      await page.sees(page.page.getByRole("row", { name: /^orders Blocked by orders\/42\// }));
+      await page.sees(
+        page.page.getByRole("row", { name: /^orders Lease \w+ unless it is an etcd client, which waits for orders\/42\/.* 0$/ }),
+      );
       await page.sees(page.page.getByRole("row", { name: /^users web-1 / }));
-      await page.sees(claims.filter({ hasText: /^Next in line/ }));
-      expect(await claims.filter({ hasText: /^Holder/ }).count()).toBe(0);
+      await page.sees(claims.filter({ hasText: /^Holder or waiter/ }));
+      await page.sees("holding or waiting");
+      await unlock(page);
+      await claims.getByRole("link", { name: "Open lease" }).click();
+      await page.page.getByRole("button", { name: "Revoke lease" }).click();
+      await page.sees(page.page.getByRole("dialog").getByText(/holds the lock orders, unless it is an etcd client/));
       await client.delete("orders/42/", { prefix: true });
-      await page.sees(claims.filter({ hasText: /^Holder/ }));
+      await page.go("#/locks/orders");
+      await page.sees(claims.getByText("Holder", { exact: true }));
     });
   });
 

@@ -153,7 +153,7 @@ async function describeLocks(
     if (found.length === 0) continue;
     const described: Claim[] = [];
     const blocker = await blockerOf(browser, name, found);
-    const held = blocker === undefined ? { holders: holdersAmong(found) } : { holders: 0, blocker: encoded(blocker) };
+    const held = { holders: holdersAmong(found), ...(blocker === undefined ? {} : { blocker: encoded(blocker) }) };
     locks.push({ name: encoded(name), claims: described, count: found.length, ...held });
     const some = found.slice(0, CLAIMS_MAX);
     const times = await Promise.all(some.map(({ lease }) => left.of(lease)));

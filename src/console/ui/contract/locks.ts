@@ -30,7 +30,7 @@ export interface Lock {
   /** The holders, followed by the waiters in queue order. At most 100 are listed. */
   readonly claims: readonly Claim[];
   readonly count: number;
-  /** More than 1 if readers share the lock, and 0 if it has a `blocker`. */
+  /** More than 1 if readers share the lock. With a `blocker`, they may still be waiting. */
   readonly holders: number;
   /**
    * An older key under the name, such as the claim of a nested lock. etcd's clients wait for it.

@@ -111,13 +111,14 @@ function Lease({ id }: { readonly id: string }) {
 
 /** Names the client whose claim a revocation would end. */
 function LeaseClaim({ name, lease }: { readonly name: ByteText; readonly lease: string }) {
-  const { claims = [], holders = 0 } = useResponse("locks", { name: toBase64(name) }, { every: EVERY_MS }).value?.locks[0] ?? {};
+  const { claims = [], holders = 0, blocker } = useResponse("locks", { name: toBase64(name) }, { every: EVERY_MS }).value?.locks[0] ?? {};
   const place = claims.findIndex((one) => one.lease === lease);
   const claim = claims[place];
   if (claim === undefined) return null;
   return (
     <p>
-      <Who claim={claim} /> {place < holders ? texts.holdsLock : texts.waitsForLock} <KeyName bytes={name} />.
+      <Who claim={claim} /> {place < holders ? texts.holdsLock : texts.waitsForLock} <KeyName bytes={name} />
+      {place < holders && blocker !== undefined && `, ${texts.unlessEtcd(inWords(fromBase64(blocker)))}`}.
     </p>
   );
 }

@@ -50,7 +50,8 @@ export function LockHistory({ name, claims, isBlocked }: LockHistoryProps) {
   const underName = [...(changes.value?.groups ?? [])].reverse().flatMap((group) => group.changes);
   const own = underName.filter(({ key }) => CLAIM.test(fromBase64(key).slice(name.length)));
   const all = tenuresOf(name, own, claims, identities);
-  if (isBlocked) for (const one of all) if (one.ended === undefined) one.held = undefined;
+  const inDoubt = all.filter(({ held, ended }) => isBlocked && held !== undefined && ended === undefined);
+  for (const one of inDoubt) one.held = undefined;
   const tenures = all.filter(({ requested, held, ended }) => ![requested, held, ended].some(Number.isNaN));
   const compacted = about.value?.compactRevision ?? "-1";
   const gaps = [
@@ -83,7 +84,7 @@ export function LockHistory({ name, claims, isBlocked }: LockHistoryProps) {
                     )}
                   </div>
                 </td>
-                <td class="number muted">{heldFor(one, now)}</td>
+                <td class="number muted">{inDoubt.includes(one) ? texts.mayWait : heldFor(one, now)}</td>
               </tr>
             ))}
           </tbody>

@@ -104,12 +104,8 @@ function LockRow({ lock, isChosen }: { readonly lock: Lock; readonly isChosen: b
         </button>
       </td>
       <td>
-        {lock.blocker === undefined ? (
-          holder !== undefined && <Who claim={holder} />
-        ) : (
-          <span class="warning">{texts.blockedBy(inWords(fromBase64(lock.blocker)))}</span>
-        )}{" "}
-        {lock.holders > 1 && <span class="muted">{texts.otherKeys(lock.holders)}</span>}
+        {holder !== undefined && <Who claim={holder} />} {lock.holders > 1 && <span class="muted">{texts.otherKeys(lock.holders)}</span>}
+        {lock.blocker !== undefined && <div class="warning">{texts.unlessEtcd(inWords(fromBase64(lock.blocker)))}</div>}
       </td>
       <td class="one-line">{holder !== undefined && <Since claim={holder} />}</td>
       <td class="number">{lock.count - lock.holders}</td>
@@ -147,8 +143,8 @@ function LockView({ name }: { readonly name: ByteText }) {
         <ol class="queue">
           {lock.claims.map((claim, place) => (
             <li key={claim.key}>
-              <span class={place < lock.holders ? "good" : "muted"}>
-                {place < lock.holders ? texts.holds : texts.waitsAt(place - lock.holders + 1)}
+              <span class={place < lock.holders && lock.blocker === undefined ? "good" : "muted"}>
+                {place >= lock.holders ? texts.waitsAt(place - lock.holders + 1) : lock.blocker === undefined ? texts.holds : texts.mayHold}
               </span>
               <span>
                 <Who claim={claim} />
