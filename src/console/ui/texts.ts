@@ -90,6 +90,7 @@ export const texts = {
   noSpace: "The store is out of space, and rejects writes. See the Storage page.",
   limitFull: "A limit rejects this write. See the Storage page.",
   noQuorum: "The cluster has no leader, and may have lost its quorum. See the Cluster page.",
+  localData: "This member has no leader. The console shows its local data, which may be out of date.",
   timedOut: "The cluster did not respond in time, and may have lost its quorum. A write may still be applied. See the Cluster page.",
   noLeader: "Cluster unavailable.",
   requestFailed: "Request failed:",

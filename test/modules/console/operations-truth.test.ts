@@ -413,14 +413,21 @@ describe("Cluster", { timeout: 300_000 }, () => {
     });
   });
 
-  it("names the members that are down when no user can sign in", async () => {
+  it("names the members that are down when no user can sign in, and warns of old data", async () => {
     const cluster = await startCluster(["a", "b", "c"], { console: "on", listenClientUrls: "http://127.0.0.1:0", bcryptCost: 4 });
     onTestFinished(() => cluster.close());
     const survivor = cluster.member("a");
     await addUser(survivor.client, "root");
     await survivor.client.auth.enable();
     await Promise.all(["b", "c"].map((name) => cluster.stop(name)));
-    const work: Work = (page) => page.sees(page.page.getByRole("dialog").getByText(/a cannot reach: (b, c|c, b)\./));
+    const work: Work = async (page) => {
+      await page.sees(page.page.getByRole("dialog").getByText(/a cannot reach: (b, c|c, b)\./));
+      for (const place of ["locks", "jobs", "storage"]) {
+        await page.go(`#/${place}/`);
+        await page.sees(page.page.locator(`[aria-current=page][href="#/${place}/"]`));
+        await page.sees("local data, which may be out of date");
+      }
+    };
     await use("cluster/", work, survivor);
   });
 

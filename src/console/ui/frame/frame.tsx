@@ -102,6 +102,11 @@ export function Frame() {
       </div>
       <ErrorMessage error={response.error} at={response.at} />
       <ErrorMessage error={grantError} />
+      {!isCutOff && about.value !== undefined && about.value.leader === undefined && (
+        <p class="trouble" role="status">
+          {texts.localData}
+        </p>
+      )}
       <main id="main" tabIndex={-1}>
         <PageBoundary>
           <Page />
