@@ -137,6 +137,7 @@ const TABLE: Readonly<Record<string, Readonly<Record<string, "all" | "types" | "
       "src/base/collection-plan.ts",
       "src/base/job-folders.ts",
       "src/base/lock-claims.ts",
+      "src/base/prefix-limit.ts",
     ],
     api: "types",
   },

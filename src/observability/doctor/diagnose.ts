@@ -48,7 +48,7 @@ export function diagnose(report: ClusterReport, more: readonly Finding[] = []): 
   const isSplit = findings.some(({ check }) => check === "split-brain" || check === "second-cluster");
   return {
     health,
-    headline: isSplit ? "Cluster split" : headlineOf(cluster, health),
+    headline: isSplit ? "Cluster split" : headlineOf(cluster, health, findings),
     failureTolerance,
     findings,
     notChecked: notChecked(cluster),
@@ -99,9 +99,11 @@ function isSound(member: MemberReport): boolean {
   return member.isUp && (member.status === undefined || member.status.leader !== undefined) && ownErrors(member).length === 0;
 }
 
-function headlineOf({ members, hasQuorum, leaderId }: Subject, health: Health): string {
+function headlineOf({ members, hasQuorum, leaderId }: Subject, health: Health, findings: readonly Finding[]): string {
   if (health === "critical") return hasQuorum && leaderId !== undefined ? "Cluster failing requests" : "Cluster unavailable";
-  if (health === "warning") return "Cluster degraded";
+  // A limit that rejects one prefix's writes works as intended.
+  if (findings.some(({ check, severity }) => severity === "warning" && check !== "prefix-limit")) return "Cluster degraded";
+  if (health === "warning") return "Cluster available: check the prefix limits";
   const leader = members.find(({ isLeader }) => isLeader);
   if (members.length === 1) return "Cluster healthy: single member";
   return `Cluster healthy: ${plural(members.length, "member")}, leader ${leader === undefined ? "unknown" : nameOf(leader)}`;

@@ -71,6 +71,25 @@ describe("a limit that rejects writes", { timeout: 300_000 }, () => {
     });
   });
 
+  it("blames neither a little history nor the cluster, and is marked if it is separate", async () => {
+    await using member = await memberWithConsole();
+    const { client } = member;
+    await client.maintenance.setLimit("a/", { bytes: 1e6, separate: true });
+    for (let n = 0; n < 20; n++) await client.put(`a/${n % 10}`, randomBytes(1000));
+    await client.put("a/large", randomBytes(950_000));
+    await expect(async () => {
+      for (let n = 0; n < 100; n++) await client.put(`a/new${n}`, randomBytes(1000));
+    }).rejects.toThrow("delete keys and compact, or raise the limit");
+    await use(member, "cluster/", async (page) => {
+      await page.sees("Cluster available: check the prefix limits");
+      await fullSign(page).click();
+      await page.sees(top(page).getByText(/Delete keys there and then compact, or raise it with .* limit set PREFIX --bytes SIZE\./));
+      const limit = page.page.getByRole("region", { name: "Limits" }).getByRole("listitem");
+      expect(await limit.textContent()).toMatch(/Full Separate.*%\)\. $/);
+      expect((await limit.boundingBox())?.y).toBeLessThan(600);
+    });
+  });
+
   it("must be raised for a write that is larger than the limit", async () => {
     await using member = await memberWithConsole();
     await member.client.maintenance.setLimit("tiny/", { bytes: 1000 });

@@ -33,6 +33,6 @@ export const storage: ConsoleHandler = async ({ member, services }, request, con
 };
 
 function rowOf(usage: api.Usage | undefined): Usage {
-  const { key, keys, currentBytes, historyBytes, limitBytes, limitKeys } = usage ?? api.Usage.create({});
-  return { key: base64Text(key), keys, currentBytes, historyBytes, limitBytes, limitKeys };
+  const { key, keys, currentBytes, historyBytes, limitBytes, limitKeys, separate } = usage ?? api.Usage.create({});
+  return { key: base64Text(key), keys, currentBytes, historyBytes, limitBytes, limitKeys, separate };
 }

@@ -40,4 +40,6 @@ export interface Usage {
   /** 0 for none. */
   readonly limitBytes: number;
   readonly limitKeys: number;
+  /** The keys of this limited prefix count toward no limit around it. */
+  readonly separate: boolean;
 }

@@ -1,4 +1,5 @@
 /** The limited prefixes, fullest first. Limits are changed on the command line. */
+import { hasMuchHistory } from "../../../base/prefix-limit.ts";
 import { count, plural, size } from "../bytes/amounts.ts";
 import { fromBase64 } from "../bytes/byte-text.ts";
 import type { Usage } from "../contract.ts";
@@ -34,15 +35,17 @@ export function Limits({ limits }: { readonly limits: readonly Usage[] }) {
 }
 
 function Limit({ usage }: { readonly usage: Usage }) {
-  const { key, keys, historyBytes, limitBytes, limitKeys } = usage;
+  const { key, keys, currentBytes, historyBytes, limitBytes, limitKeys, separate } = usage;
   const bytes = bytesOf(usage);
   return (
     <li>
-      <FolderName name={fromBase64(key)} /> {isFull(usage) && <strong class="bad">{texts.full}</strong>}
+      <FolderName name={fromBase64(key)} /> {isFull(usage) && <strong class="bad">{texts.full}</strong>}{" "}
+      {separate && <span class="muted">{texts.separate}</span>}
       {limitBytes > 0 && (
         <>
           <Bar share={bytes / limitBytes} isFull={isFull(usage)} />
-          {texts.ofLimit(size(bytes), size(limitBytes), bytes / limitBytes)} {historyBytes > 0 && texts.ofItHistory(size(historyBytes))}
+          {texts.ofLimit(size(bytes), size(limitBytes), bytes / limitBytes)}{" "}
+          {historyBytes > 0 && hasMuchHistory(currentBytes, historyBytes) && texts.ofItHistory(size(historyBytes))}
         </>
       )}
       {limitKeys > 0 && (

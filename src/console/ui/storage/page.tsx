@@ -2,6 +2,7 @@
 import { useRef } from "preact/hooks";
 import { toBase64 } from "../bytes/byte-text.ts";
 import { about } from "../member/about.ts";
+import { health } from "../member/health.ts";
 import { useResponse } from "../member/polling.ts";
 import { route } from "../member/route.ts";
 import { ListState } from "../parts/list-state.tsx";
@@ -27,19 +28,23 @@ export function StoragePage() {
   const { value } = storage;
   if (value !== undefined) every.current = value.storeBytes < LARGE_BYTES ? EVERY_MS.small : EVERY_MS.large;
   const isWholeStore = prefix === "" && value?.restricted === false;
+  const limits = <Limits limits={value?.limits ?? []} />;
+  // The header's link to a full limit leads here.
+  const hasFullLimit = (health.value.value?.fullLimits.length ?? 0) > 0;
   return (
     <div class="page">
       <section class="panel padded" aria-label={texts.pages.storage}>
         {value !== undefined && <Summary storage={value} />}
         <ListState of={storage} count={value?.keys.length ?? 0} restricted={value?.restricted === true} />
       </section>
+      {hasFullLimit && limits}
       <Steps historyBytes={isWholeStore ? value.total.historyBytes : undefined} reload={storage.reload} />
       {value !== undefined && (
         <>
           <Policy storage={value} />
           <Folders storage={value} prefix={prefix} />
           <LargestKeys keys={value.keys} prefix={prefix} />
-          <Limits limits={value.limits} />
+          {!hasFullLimit && limits}
         </>
       )}
     </div>

@@ -44,6 +44,7 @@ export const texts = {
   deletedKey: "(deleted)",
   limits: "Limits",
   ofLimit: (used: string, limit: string, share: number) => `${used} of ${limit} (${Math.floor(share * 100)} %).`,
+  separate: "Separate: counts toward no limit around it. Keep --separate when you change it.",
   ofItHistory: (amount: string) => `A compaction frees ${amount}.`,
   whatALimitIs: "A write that would exceed the limit of its prefix is rejected. To change a limit:",
 } as const;

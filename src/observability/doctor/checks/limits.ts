@@ -51,7 +51,8 @@ function summaryOf(limit: PrefixSpace): string {
 
 /** After these steps, the rejected write fits. Without one, the prefix is no longer nearly full. */
 function remedyFor({ keys, currentBytes, historyBytes, limitBytes = UNLIMITED, limitKeys = UNLIMITED, rejected }: PrefixSpace): string {
-  const raise = "it with holdfastctl limit set.";
+  const flags = (limitBytes < UNLIMITED ? " --bytes SIZE" : "") + (limitKeys < UNLIMITED ? " --keys NUMBER" : "");
+  const raise = `it with holdfastctl limit set PREFIX${flags}.`;
   const bytesMax = rejected === undefined ? HIGH_SHARE * limitBytes : limitBytes - rejected.bytes;
   const keysMax = rejected === undefined ? HIGH_SHARE * limitKeys : limitKeys - rejected.keys;
   if (bytesMax < 0 || keysMax < 0) return `That write is larger than the limit. Raise ${raise}`;
