@@ -275,6 +275,8 @@ export interface DeletedRequest {
   readonly valueBytes?: number;
   /** False omits keys whose lease no longer exists. Default true. */
   readonly leased?: boolean;
+  /** False omits the keys of collections' indexes. Default true. */
+  readonly indexes?: boolean;
   readonly from?: Next;
 }
 
@@ -292,6 +294,8 @@ export interface DeletedKey {
   readonly last: KeyRow;
   /** The key's lease no longer exists, which usually means that its end deleted the key. */
   readonly leaseGone: boolean;
+  /** The key belongs to a collection's indexes, so a restore leaves it out. */
+  readonly ofIndex?: true;
 }
 
 export interface ChangesRequest {

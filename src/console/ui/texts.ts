@@ -227,7 +227,7 @@ export const texts = {
   typeToDelete: (name: string) => `Type ${name} to confirm`,
   bin: "Deleted keys",
   binOf: (prefix: ByteText) => (prefix === "" ? "Deleted keys" : `Deleted keys under ${shown(prefix)}`),
-  whatTheBinIs: "Deleted keys can be restored with their last value until the next compaction. Restoring never overwrites an existing key.",
+  whatTheBinIs: "Deleted keys can be restored with their last value until the next compaction. Restoring never overwrites an existing key. The indexes of collections are not listed.",
   binIsCurrent: "This list shows the keys that are deleted now, not at the selected revision.",
   withLeased: "Include keys with expired leases",
   withItsLease: "(lease ended)",

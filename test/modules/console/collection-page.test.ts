@@ -102,8 +102,11 @@ describe("a collection in the console", { timeout: 120_000 }, () => {
     await users.put({ id: "u1", email: "9" });
     await shared.client.delete("all/", { prefix: true });
     await use("#/keys/all/?view=bin", async (page) => {
+      const listed = page.page.getByRole("checkbox", { name: /^Select all\// });
+      await page.sees(listed);
+      expect(await listed.count()).toBe(4);
       await button(page, "Restore all …").click();
-      await page.page.getByRole("button", { name: /^Restore \d+ keys$/ }).click();
+      await button(page, "Restore 4 keys").click();
       // The fourth says that the unique index has been complete, so it stays enforced.
       await page.sees(/^✓ 4 keys restored\. Left out \d+ keys of indexes/);
       expect(await emails()).toEqual(["2", "3", "9"]);
@@ -347,7 +350,7 @@ describe("a collection in the console", { timeout: 120_000 }, () => {
       expect(await tags()).toBe("");
       await button(page, "Deleted keys").click();
       await button(page, "Restore all …").click();
-      await page.page.getByRole("button", { name: /^Restore \d+ keys$/ }).click();
+      await button(page, "Restore 1 key").click();
       await page.sees("1 key restored.");
       expect(await tags()).toBe("bcd");
     });

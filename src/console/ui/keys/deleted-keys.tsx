@@ -9,6 +9,7 @@ import { confirmed } from "../member/confirmation.ts";
 import { useFullPage } from "../member/full-pages.ts";
 import { allBelow, mayWriteSome } from "../member/permissions.ts";
 import { go, past } from "../member/route.ts";
+import { undoRule } from "../member/writes.ts";
 import { ErrorMessage, Size } from "../parts/error-message.tsx";
 import { KeyName } from "../parts/key-name.tsx";
 import { ListState } from "../parts/list-state.tsx";
@@ -30,7 +31,7 @@ export function DeletedKeys({ prefix, generation }: { readonly prefix: ByteText;
   const from = at.at(-1);
   const bin = useFullPage(
     "deleted",
-    { prefix: toBase64(prefix), leased, limit: SHOWN, ...(from === undefined ? {} : { from }) },
+    { prefix: toBase64(prefix), leased, indexes: false, limit: SHOWN, ...(from === undefined ? {} : { from }) },
     { changed: generation },
   );
   const keys = bin.value?.keys ?? [];
@@ -56,8 +57,9 @@ export function DeletedKeys({ prefix, generation }: { readonly prefix: ByteText;
     const all = await allDeleted(prefix);
     const chosen = all.filter((key) => (revision === undefined ? leased || !key.leaseGone : key.revision === revision));
     const title = revision === undefined ? texts.confirmRestoreAll(prefix) : texts.confirmRestoreDeletion(revision);
-    const paragraphs = [texts.restoreAllEffect(chosen.length), texts.restoreAllLeavesOut];
-    if (await confirmed({ title, paragraphs, verb: texts.restoreCount(chosen.length) })) await restore(chosen, all);
+    const written = (await undoRule()).planUndo(chosen, all).filter(({ ofIndex }) => !ofIndex).length;
+    const paragraphs = [texts.restoreAllEffect(written), texts.restoreAllLeavesOut];
+    if (await confirmed({ title, paragraphs, verb: texts.restoreCount(written) })) await restore(chosen, all);
   };
   const start = (work: () => Promise<void>): void => whenUnlocked(() => action.run(work));
   const pick = (some: readonly DeletedKey[], isPicked: boolean): void => {
