@@ -315,6 +315,18 @@ describe("a collection in the console", { timeout: 120_000 }, () => {
     });
   });
 
+  it("shows a compound ID without the collection's name", async () => {
+    const tenant = shared.client.namespace("tenants/t1/");
+    const book = new Collection(tenant, "book", { codec: json<{ id: [string | number, number] }>(), id: ({ id }) => id });
+    for (const first of ["x", 7]) await book.put({ id: [first, 1] });
+    await shared.use("#/keys/tenants/t1/book/records/", async (page) => {
+      for (const id of ['("x", 1)', "(7, 1)"]) {
+        await page.page.getByRole("grid").getByText(id).click();
+        await page.sees(page.page.getByRole("article").getByRole("heading").getByText(id));
+      }
+    });
+  });
+
   const tagged = (name: string, isIndexed = true) =>
     new Collection(shared.client, name, {
       codec: json<{ id: string; tags: string[] }>(),

@@ -8,6 +8,9 @@ import { type ByteText, shown } from "./byte-text.ts";
 const MARKED = /\$\/|(?:^|\/)#(?:[A-Za-z]\d|\d{4}-|~(?:true|false))/;
 const PART = /#([A-Za-z])(\d+)(?:_(\d*[1-9]))?(?:\/|$)|#~?(\d{4}-[\d:.TZ-]+|true|false)(?:\/|$)|(?!$)([^$#]*?)(?:\$\/|\$?$|\/(?=#))/gy;
 
+/** A collection's name and folder precede the parts of an ID. An index entry has another form. */
+const COLLECTION = /^.*?\/(?:records\/|owned\/|index\/[^/]+\/entries\/.*)/s;
+
 const complement = (digits: string): string => digits.replace(/\d/g, (digit) => String(9 - Number(digit)));
 
 /** A negative number is stored as the next lower integer, and the fraction above that. */
@@ -20,10 +23,12 @@ function numberOf(isNegative: boolean, digits: string, fraction: string | undefi
 
 /** The parts that end after the first `skipped` bytes, for display. Empty for other keys. */
 export function partsOf(key: ByteText, skipped = 0): string[] {
-  const matches = MARKED.test(key) ? [...key.matchAll(PART)] : [];
-  if (matches.map(([whole]) => whole).join("") !== key) return [];
+  const start = COLLECTION.exec(key)?.[0].length ?? 0;
+  const path = key.slice(start);
+  const matches = MARKED.test(path) ? [...path.matchAll(PART)] : [];
+  if (matches.map(([whole]) => whole).join("") !== path) return [];
   return matches
-    .filter((match) => match.index + match[0].length > skipped)
+    .filter((match) => start + match.index + match[0].length > skipped)
     .map(([, length, digits = "", fraction, literal, text = ""]) => {
       if (length !== undefined) return numberOf(length < "a", digits, fraction);
       return literal ?? `"${shown(text.replace(/%([0-2][0-9A-F])/g, (_, code) => String.fromCharCode(Number.parseInt(code, 16))))}"`;
