@@ -9,9 +9,9 @@ import { commands } from "../parts/commands.ts";
 import { Copyable } from "../parts/copy.tsx";
 import { ErrorMessage, Loading } from "../parts/error-message.tsx";
 import { allowWriting, whenUnlocked } from "../parts/write-lock.tsx";
-import { texts } from "../texts.ts";
 import { PermissionCheck } from "./permission-check.tsx";
 import { Ranges } from "./ranges.tsx";
+import { texts } from "./texts.ts";
 import { EnableAuth } from "./user-dialogs.tsx";
 import { UsersAndRoles } from "./users-and-roles.tsx";
 

@@ -5,7 +5,7 @@ import type { AccessResponse } from "../contract.ts";
 import { call } from "../member/calls.ts";
 import { useFresh } from "../member/polling.ts";
 import { ErrorMessage } from "../parts/error-message.tsx";
-import { texts } from "../texts.ts";
+import { texts } from "./texts.ts";
 
 const EVERY_MS = 3000;
 

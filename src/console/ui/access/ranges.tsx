@@ -5,7 +5,7 @@ import { type ByteText, fromBase64, isRangeOfPrefix } from "../bytes/byte-text.t
 import type { AccessResponse } from "../contract.ts";
 import { addressOf } from "../member/address.ts";
 import { KeyName } from "../parts/key-name.tsx";
-import { texts } from "../texts.ts";
+import { texts } from "./texts.ts";
 
 type Range = AccessResponse["ranges"][number];
 

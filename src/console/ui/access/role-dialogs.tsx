@@ -8,7 +8,7 @@ import { callV3 } from "../member/calls.ts";
 import { commands } from "../parts/commands.ts";
 import { ConfirmDialog } from "../parts/confirm-dialog.tsx";
 import { TextField } from "../parts/text-field.tsx";
-import { texts } from "../texts.ts";
+import { texts } from "./texts.ts";
 
 const TYPES = ["READ", "WRITE", "READWRITE"] as const;
 

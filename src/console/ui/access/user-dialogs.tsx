@@ -4,7 +4,7 @@ import { callV3, signIn } from "../member/calls.ts";
 import { commands } from "../parts/commands.ts";
 import { ConfirmDialog } from "../parts/confirm-dialog.tsx";
 import { TextField } from "../parts/text-field.tsx";
-import { texts } from "../texts.ts";
+import { texts } from "./texts.ts";
 
 /** The name of both the user and the role with full access. */
 export const ROOT = "root";

@@ -6,9 +6,9 @@ import { callV3 } from "../member/calls.ts";
 import { useFresh } from "../member/polling.ts";
 import { ListState } from "../parts/list-state.tsx";
 import { allowWriting, whenUnlocked } from "../parts/write-lock.tsx";
-import { texts } from "../texts.ts";
 import { Ranges } from "./ranges.tsx";
 import { AddRole, DeleteNamed, GrantPermission, RevokePermission } from "./role-dialogs.tsx";
+import { texts } from "./texts.ts";
 import { AddUser, ChangePassword, ChooseRoles, DisableAuth, ROOT } from "./user-dialogs.tsx";
 
 const SHOWN = 100;
