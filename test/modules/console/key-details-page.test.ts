@@ -45,6 +45,7 @@ describe("the details of keys in the console", { timeout: 120_000 }, () => {
     ["path", "C:\\temp\\new", "C:\\temp"],
     ["json", JSON.stringify({ path: "D:\\temp\\new" }), "D:\\temp"],
     ["name", "MÜLLER", "müller"],
+    ["escape", '{"city":"M\\u00fcnchen"}', "München"],
   ])("finds the %s %s by %s", async (key, value, text) => {
     await shared.client.put(`search/${key}`, value);
     await shared.use("#/keys/search/", async (page) => {

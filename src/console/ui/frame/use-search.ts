@@ -61,13 +61,21 @@ function lowerCase(bytes: ByteText): ByteText {
   return text === undefined ? bytes : fromText(text.toLowerCase());
 }
 
+/** The text within a JSON string. Python and PHP escape all but ASCII, and .NET does it in capitals. */
+function inJson(text: string): ByteText[] {
+  const quoted = JSON.stringify(text).slice(1, -1);
+  const code = (unit: string): string => unit.charCodeAt(0).toString(16).padStart(4, "0");
+  const escaped = (digits: typeof code): string => quoted.replace(/[^ -~]/g, (unit) => `\\u${digits(unit)}`);
+  return [fromText(quoted), escaped(code), escaped((unit) => code(unit).toUpperCase())];
+}
+
 async function* search(text: string, inValues: boolean, signal: AbortSignal): AsyncGenerator<Found> {
   const sought = typed(text);
   const at = past.peek();
   const ignoreCase = text === text.toLowerCase();
-  // A backslash may begin an escape or be literal. JSON doubles a literal one.
+  // A backslash may begin an escape or be literal.
   const literal = fromText(text);
-  const forms = [...new Set([sought, literal, inValues ? literal.replaceAll("\\", "\\\\") : asPart(sought)])];
+  const forms = [...new Set([sought, literal, ...(inValues ? inJson(text) : [asPart(sought)])])];
   const mayRead = may("READ", oneKey(sought));
   const exact = mayRead ? (await readKey(sought, at, signal))?.key : undefined;
   const keys = new Set<ByteText>();
