@@ -124,6 +124,32 @@ describe("editing in the console", { timeout: 300_000 }, () => {
     });
   });
 
+  it("starts a new key in the open folder, and keeps the focus after each write", async () => {
+    await use("#/keys/former/", async (page) => {
+      const name = page.page.getByRole("textbox", { name: "Key", exact: true });
+      const keyHasFocus = () => page.sees(page.page.locator("article:focus"));
+      await button(page, "New key").click();
+      await page.page.getByRole("textbox", { name: "Value" }).fill("draft");
+      await page.press("Escape");
+      await page.go("#/keys/focus/");
+      await page.sees(page.page.getByRole("region", { name: "Keys under focus/" }));
+      await button(page, "New key").click();
+      expect(await name.inputValue()).toBe("focus/");
+      await name.fill("focus/a");
+      await button(page, "Create").click();
+      await page.sees(button(page, "New key").and(page.page.locator(":focus")));
+      await button(page, "Edit").click();
+      await editor(page).fill("final");
+      await save(page);
+      await keyHasFocus();
+      await page.sees(page.page.getByRole("region", { name: "Value" }).getByText("final"));
+      await button(page, "Delete").click();
+      await page.press("Enter");
+      await page.sees("This key was deleted");
+      await keyHasFocus();
+    });
+  });
+
   it("previews an edit at the end of a long value", async () => {
     await shared.client.put("long", `${"x".repeat(999)}\n`.repeat(300));
     await use("#/keys/?key=long", async (page) => {

@@ -1,5 +1,5 @@
 /** The detail view of a key: metadata, value and history. */
-import { useState } from "preact/hooks";
+import { useEffect, useRef, useState } from "preact/hooks";
 import { count, duration, moment } from "../bytes/amounts.ts";
 import { asMsgpack } from "../bytes/as-msgpack.ts";
 import { type ByteText, folderOf, fromBase64, toBase64 } from "../bytes/byte-text.ts";
@@ -13,9 +13,10 @@ import { oneKey } from "../member/permissions.ts";
 import { useFresh } from "../member/polling.ts";
 import { go, past, route } from "../member/route.ts";
 import { readOnlyReason } from "../member/write-gate.ts";
-import { belongsToIndex, readKey, type StoredKey } from "../member/writes.ts";
+import { belongsToIndex, done, readKey, type StoredKey } from "../member/writes.ts";
 import { commands } from "../parts/commands.ts";
 import { Copyable } from "../parts/copy.tsx";
+import { isFocusLost } from "../parts/dialog.tsx";
 import { ErrorMessage, Loading, Size } from "../parts/error-message.tsx";
 import { KeyName, KeyParts } from "../parts/key-name.tsx";
 import { useKeys } from "../parts/shortcuts.ts";
@@ -51,9 +52,14 @@ export function KeyView({ bytes, generation }: { readonly bytes: ByteText; reado
   };
   const close = (): void => go({ key: undefined, view: undefined });
   useKeys({ e: () => begin("edit"), Delete: () => begin("delete"), Escape: close });
+  const article = useRef<HTMLElement>(null);
+  // A write removes the control that had the focus.
+  useEffect(() => {
+    if (isFocusLost() && done.peek().at(-1)?.key === bytes) article.current?.focus({ preventScroll: true });
+  }, [task, found === undefined]);
 
   return (
-    <article class="key-view" aria-label={texts.keyNamed(bytes)}>
+    <article ref={article} tabIndex={-1} class="key-view" aria-label={texts.keyNamed(bytes)}>
       <header>
         <h2>
           <span class="muted">

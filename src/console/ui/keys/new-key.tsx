@@ -11,7 +11,7 @@ import { useAction } from "../parts/use-action.ts";
 import { texts } from "../texts.ts";
 
 /** The input of a dialog that was closed without creating the key. The next one starts with it. */
-let unsaved: readonly [name: string, value: string] | undefined;
+let unsaved: { readonly prefix: ByteText; readonly name: string; readonly value: string } | undefined;
 
 interface NewKeyProps {
   readonly prefix: ByteText;
@@ -36,14 +36,14 @@ export function NewKeyForm({
   readonly made: () => void;
   readonly example?: readonly [string, string];
 }) {
-  const first = example ?? unsaved ?? [shown(prefix), ""];
+  const first = example ?? [unsaved?.prefix === prefix ? unsaved.name : shown(prefix), unsaved?.value ?? ""];
   const [name, setName] = useState(first[0]);
   const [value, setValue] = useState(first[1]);
   const { run, error } = useAction();
   const [exists, setExists] = useState(false);
   const key = typed(name);
   useLayoutEffect(() => {
-    if (example === undefined) unsaved = value === "" ? undefined : [name, value];
+    if (example === undefined) unsaved = value === "" ? undefined : { prefix, name, value };
   }, [name, value]);
   const create = (event: Event): void => {
     event.preventDefault();

@@ -11,6 +11,8 @@ interface DialogProps {
   readonly wide?: boolean;
 }
 
+export const isFocusLost = (): boolean => document.activeElement === document.body;
+
 export function Dialog({ title, close, children, wide = false }: DialogProps) {
   const element = useRef<HTMLDialogElement>(null);
   const id = useId();
@@ -18,7 +20,8 @@ export function Dialog({ title, close, children, wide = false }: DialogProps) {
   useLayoutEffect(() => {
     const before = document.activeElement;
     element.current?.showModal();
-    return () => (before instanceof HTMLElement || before instanceof SVGElement) && before.focus();
+    // The page is inert until the dialog is removed, which follows this cleanup.
+    return () => queueMicrotask(() => isFocusLost() && (before instanceof HTMLElement || before instanceof SVGElement) && before.focus());
   }, []);
   return (
     <dialog
