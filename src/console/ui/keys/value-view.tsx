@@ -66,7 +66,7 @@ export function ValueView({ found, msgpack, children }: ValueViewProps) {
       ) : (
         <Secret of={key}>
           {/* biome-ignore lint/a11y/noNoninteractiveTabindex: must be keyboard-scrollable. */}
-          <pre tabIndex={0}>
+          <pre tabIndex={0} class={chosen === "hex" ? "hex" : undefined}>
             {chosen === "hex" ? hexLines(part) : <Text bytes={part} isJson={(chosen === "json" || chosen === "msgpack") && !isCut} />}
           </pre>
           {isCut && (
