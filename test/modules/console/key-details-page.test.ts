@@ -66,6 +66,18 @@ describe("the details of keys in the console", { timeout: 120_000 }, () => {
     });
   });
 
+  it("explains a link to a compacted revision once, and a login that has ended", async () => {
+    const { revision } = await shared.client.put("old/a", "1");
+    await shared.client.compact((await shared.client.put("old/a", "2")).revision);
+    await shared.use(`#/keys/old/?key=old/a&at=${revision}`, async (page) => {
+      await page.sees(/^History before revision \d+ has been compacted\.$/);
+      expect(await page.page.getByText("required revision").count()).toBe(0);
+      await page.page.route("**/api/about", (route) => route.fulfill({ status: 401 }));
+      await page.page.reload();
+      await page.sees(page.page.getByRole("banner").getByText("Not signed in"));
+    });
+  });
+
   it("decodes and finds the fractions and booleans of a keyPath key", async () => {
     await shared.client.put(keyPath("places", 52.52, -0.105, true), "");
     await shared.use("#/keys/", async (page) => {

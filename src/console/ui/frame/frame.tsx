@@ -60,7 +60,10 @@ export function Frame() {
   const name = about.value?.member.name;
   useHealthPolling(page === "cluster");
   const isCutOff = response.error !== undefined;
-  const [tone] = verdict(isCutOff);
+  const oldest = about.value?.compactRevision ?? "-1";
+  // Revision 0 reads the present.
+  const isCompacted = page === "keys" && Number(at) > 0 && Number(at) < Number(oldest);
+  const [tone] = verdict(response.error);
   const sign = tone === "bad" || tone === "warning" ? `${SIGNS[tone]} ` : "";
   useEffect(() => {
     document.title = name === undefined ? "holdfast" : `${sign}${texts.pages[page]} · ${name}`;
@@ -75,7 +78,7 @@ export function Frame() {
         <span class="brand">
           <Mark /> holdfast
         </span>
-        <State isCutOff={isCutOff} />
+        <State error={response.error} />
         <button type="button" class="jump" onClick={() => setOpen("jump")}>
           {texts.jumpTo} <kbd>/</kbd>
         </button>
@@ -108,9 +111,7 @@ export function Frame() {
         </p>
       )}
       <main id="main" tabIndex={-1}>
-        <PageBoundary>
-          <Page />
-        </PageBoundary>
+        <PageBoundary>{isCompacted ? <p class="trouble">{texts.historyBegins(oldest)}</p> : <Page />}</PageBoundary>
       </main>
       <Notices />
       <SnapshotDownload />

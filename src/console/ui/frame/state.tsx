@@ -3,15 +3,16 @@ import { count } from "../bytes/amounts.ts";
 import { fromBase64 } from "../bytes/byte-text.ts";
 import { about } from "../member/about.ts";
 import { addressOf } from "../member/address.ts";
+import { type CallError, LOGIN_EXPIRED } from "../member/calls.ts";
 import { health } from "../member/health.ts";
 import { SIGNS, type Tone } from "../parts/tones.ts";
 import { texts } from "../texts.ts";
 
-/** Green only if a current diagnosis says so. `isCutOff` means that the member does not respond. */
-export function verdict(isCutOff: boolean): readonly [Tone, string] {
+/** Green only if a current diagnosis says so. `error` is that of the last poll of the member. */
+export function verdict(error: CallError | undefined): readonly [Tone, string] {
   const member = about.value;
   const diagnosis = health.value.error === undefined ? health.value.value : undefined;
-  if (isCutOff) return ["bad", texts.notResponding];
+  if (error !== undefined) return ["bad", error.code === LOGIN_EXPIRED ? texts.notSignedIn : texts.notResponding];
   if (member === undefined) return ["muted", texts.connecting];
   if (member.alarms.length > 0) return ["bad", texts.alarm([...new Set(member.alarms.map(({ alarm }) => alarm))].join(", "))];
   if (member.leader === undefined) return ["bad", texts.noLeaderNow];
@@ -23,9 +24,9 @@ export function verdict(isCutOff: boolean): readonly [Tone, string] {
   return [diagnosis.health === "critical" ? "bad" : "warning", words];
 }
 
-export function State({ isCutOff }: { readonly isCutOff: boolean }) {
+export function State({ error }: { readonly error: CallError | undefined }) {
   const member = about.value;
-  const [tone, words] = verdict(isCutOff);
+  const [tone, words] = verdict(error);
   if (member === undefined) return <span class={`state ${tone}`}>{words}</span>;
   const { leader } = member;
   const fullLimits = health.value.value?.fullLimits.length ?? 0;
@@ -48,7 +49,7 @@ export function State({ isCutOff }: { readonly isCutOff: boolean }) {
         <b>{member.member.name}</b>
         <span class="muted">
           {" "}
-          {leader === undefined || isCutOff ? "" : leader.id === member.member.id ? texts.isLeader : texts.ledBy(leader.name)}
+          {leader === undefined || error !== undefined ? "" : leader.id === member.member.id ? texts.isLeader : texts.ledBy(leader.name)}
         </span>
       </span>
       <span title={texts.whatARevisionIs}>
