@@ -102,8 +102,11 @@ describe("a collection in the console", { timeout: 120_000 }, () => {
     await users.put({ id: "u1", email: "9" });
     await shared.client.delete("all/", { prefix: true });
     await use("#/keys/all/?view=bin", async (page) => {
+      const listed = page.page.getByRole("checkbox", { name: /^Select all\// });
+      await page.sees(listed);
+      expect(await listed.count()).toBe(4);
       await button(page, "Restore all …").click();
-      await page.page.getByRole("button", { name: /^Restore \d+ keys$/ }).click();
+      await button(page, "Restore 4 keys").click();
       // The fourth says that the unique index has been complete, so it stays enforced.
       await page.sees(/^✓ 4 keys restored\. Left out \d+ keys of indexes/);
       expect(await emails()).toEqual(["2", "3", "9"]);
@@ -312,6 +315,18 @@ describe("a collection in the console", { timeout: 120_000 }, () => {
     });
   });
 
+  it("shows a compound ID without the collection's name", async () => {
+    const tenant = shared.client.namespace("tenants/t1/");
+    const book = new Collection(tenant, "book", { codec: json<{ id: [string | number, number] }>(), id: ({ id }) => id });
+    for (const first of ["x", 7]) await book.put({ id: [first, 1] });
+    await shared.use("#/keys/tenants/t1/book/records/", async (page) => {
+      for (const id of ['("x", 1)', "(7, 1)"]) {
+        await page.page.getByRole("grid").getByText(id).click();
+        await page.sees(page.page.getByRole("article").getByRole("heading").getByText(id));
+      }
+    });
+  });
+
   const tagged = (name: string, isIndexed = true) =>
     new Collection(shared.client, name, {
       codec: json<{ id: string; tags: string[] }>(),
@@ -347,7 +362,7 @@ describe("a collection in the console", { timeout: 120_000 }, () => {
       expect(await tags()).toBe("");
       await button(page, "Deleted keys").click();
       await button(page, "Restore all …").click();
-      await page.page.getByRole("button", { name: /^Restore \d+ keys$/ }).click();
+      await button(page, "Restore 1 key").click();
       await page.sees("1 key restored.");
       expect(await tags()).toBe("bcd");
     });

@@ -45,6 +45,7 @@ describe("the details of keys in the console", { timeout: 120_000 }, () => {
     ["path", "C:\\temp\\new", "C:\\temp"],
     ["json", JSON.stringify({ path: "D:\\temp\\new" }), "D:\\temp"],
     ["name", "MÜLLER", "müller"],
+    ["escape", '{"city":"M\\u00fcnchen"}', "München"],
   ])("finds the %s %s by %s", async (key, value, text) => {
     await shared.client.put(`search/${key}`, value);
     await shared.use("#/keys/search/", async (page) => {
@@ -62,6 +63,18 @@ describe("the details of keys in the console", { timeout: 120_000 }, () => {
       await finds(page, "gone/a", "gone/a deleted");
       await page.press("Enter");
       await page.sees("This key was deleted");
+    });
+  });
+
+  it("explains a link to a compacted revision once, and a login that has ended", async () => {
+    const { revision } = await shared.client.put("old/a", "1");
+    await shared.client.compact((await shared.client.put("old/a", "2")).revision);
+    await shared.use(`#/keys/old/?key=old/a&at=${revision}`, async (page) => {
+      await page.sees(/^History before revision \d+ has been compacted\.$/);
+      expect(await page.page.getByText("required revision").count()).toBe(0);
+      await page.page.route("**/api/about", (route) => route.fulfill({ status: 401 }));
+      await page.page.reload();
+      await page.sees(page.page.getByRole("banner").getByText("Not signed in"));
     });
   });
 

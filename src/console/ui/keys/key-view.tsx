@@ -1,5 +1,5 @@
 /** The detail view of a key: metadata, value and history. */
-import { useState } from "preact/hooks";
+import { useEffect, useRef, useState } from "preact/hooks";
 import { count, duration, moment } from "../bytes/amounts.ts";
 import { asMsgpack } from "../bytes/as-msgpack.ts";
 import { type ByteText, folderOf, fromBase64, toBase64 } from "../bytes/byte-text.ts";
@@ -7,14 +7,16 @@ import { recognise } from "../bytes/values.ts";
 import type { KeyChange } from "../contract.ts";
 import { memberNow } from "../member/about.ts";
 import { callV3 } from "../member/calls.ts";
+import { confirmed } from "../member/confirmation.ts";
 import { useFullPage } from "../member/full-pages.ts";
 import { oneKey } from "../member/permissions.ts";
 import { useFresh } from "../member/polling.ts";
 import { go, past, route } from "../member/route.ts";
 import { readOnlyReason } from "../member/write-gate.ts";
-import { belongsToIndex, readKey, type StoredKey } from "../member/writes.ts";
+import { belongsToIndex, done, readKey, type StoredKey } from "../member/writes.ts";
 import { commands } from "../parts/commands.ts";
 import { Copyable } from "../parts/copy.tsx";
+import { isFocusLost } from "../parts/dialog.tsx";
 import { ErrorMessage, Loading, Size } from "../parts/error-message.tsx";
 import { KeyName, KeyParts } from "../parts/key-name.tsx";
 import { useKeys } from "../parts/shortcuts.ts";
@@ -42,7 +44,7 @@ export function KeyView({ bytes, generation }: { readonly bytes: ByteText; reado
   const whyNot = { edit: whyNotDelete ?? known.readOnlyReason, delete: whyNotDelete };
   const begin = (name: "edit" | "delete"): void => {
     if (found !== undefined && task === undefined && !known.isManaged && whyNot[name] === undefined)
-      whenUnlocked(() => setTask({ name, from: found }));
+      whenUnlocked(async () => (name === "delete" || (await isMeantAsText(found.value))) && setTask({ name, from: found }));
   };
   const reload = (): void => {
     read.reload();
@@ -50,9 +52,14 @@ export function KeyView({ bytes, generation }: { readonly bytes: ByteText; reado
   };
   const close = (): void => go({ key: undefined, view: undefined });
   useKeys({ e: () => begin("edit"), Delete: () => begin("delete"), Escape: close });
+  const article = useRef<HTMLElement>(null);
+  // A write removes the control that had the focus.
+  useEffect(() => {
+    if (isFocusLost() && done.peek().at(-1)?.key === bytes) article.current?.focus({ preventScroll: true });
+  }, [task, found === undefined]);
 
   return (
-    <article class="key-view" aria-label={texts.keyNamed(bytes)}>
+    <article ref={article} tabIndex={-1} class="key-view" aria-label={texts.keyNamed(bytes)}>
       <header>
         <h2>
           <span class="muted">
@@ -95,6 +102,16 @@ export function KeyView({ bytes, generation }: { readonly bytes: ByteText; reado
       </details>
     </article>
   );
+}
+
+/**
+ * An edit as text would damage MessagePack, so the user decides what the bytes are. Every single
+ * character is also MessagePack, and is too common for a dialog: the editor warns about those.
+ */
+async function isMeantAsText(value: ByteText): Promise<boolean> {
+  // If the decoder fails to load, the value may be either.
+  if (value.length === 1 || (await asMsgpack(value).catch(() => "")) === undefined) return true;
+  return confirmed({ title: texts.mayBeMsgpack, paragraphs: [texts.msgpackEffect], verb: texts.editAsText, otherwise: texts.close });
 }
 
 function Facts({ found, time }: { readonly found: StoredKey; readonly time: number | undefined }) {
