@@ -95,7 +95,7 @@ const imports = sources.flatMap(importsOf);
 
 /** The folders of `src`, from lowest to highest. Each imports only lower ones, even for types. */
 const LAYERS = [
-  ...["base", "raft", "api", "storage", "mvcc", "lease", "watch", "auth", "net", "server", "config", "client"],
+  ...["base", "layouts", "raft", "api", "storage", "mvcc", "lease", "watch", "auth", "net", "server", "config", "client"],
   ...["add-ons", "observability", "transports", "console", "proxy", "embed", "cli", "mount", "fastify", "testing", "index.ts"],
 ];
 
@@ -121,32 +121,24 @@ const ROWS = ["src/storage/backend/row-spaces.ts"];
  */
 const TABLE: Readonly<Record<string, Readonly<Record<string, "all" | "types" | "entry" | readonly string[]>>>> = {
   base: {},
+  layouts: { base: "all" },
   raft: { base: "all" },
-  api: { base: "all", raft: "types" },
+  api: { base: "all", layouts: "all", raft: "types" },
   wal: { base: "all", api: "all", raft: "types" },
   backend: { base: "all", api: "all", raft: "types" },
   mvcc: { base: "all", api: "all", backend: [...ROWS, "src/storage/backend/backend.ts"] },
   lease: { base: "all", api: "all", backend: ROWS },
   auth: { base: "all", api: "all", backend: [...ROWS, "src/storage/backend/backend.ts"] },
   watch: { base: "all", api: "all", mvcc: "types" },
-  doctor: { base: "all", api: ["src/api/index.ts", "src/api/diagnostics.contract.ts", "src/api/recovery-text.ts"] },
-  "console/ui": {
-    base: [
-      "src/base/text/amounts.ts",
-      "src/base/undo-rule.ts",
-      "src/base/collection-plan.ts",
-      "src/base/job-folders.ts",
-      "src/base/lock-claims.ts",
-      "src/base/prefix-limit.ts",
-    ],
-    api: "types",
-  },
+  doctor: { base: "all", layouts: "all", api: ["src/api/index.ts", "src/api/diagnostics.contract.ts", "src/api/recovery-text.ts"] },
+  "console/ui": { base: ["src/base/text/amounts.ts"], layouts: "all", api: "types" },
   "etcd-compat": { base: "all", api: "all", raft: "all", wal: ["src/storage/wal/segment.ts"] },
   tls: { base: "all" },
   "grpc-client": { base: "all", tls: "entry" },
   peer: { base: "all", raft: "all", api: "all", tls: "entry", "etcd-compat": "all" },
   server: {
     base: "all",
+    layouts: "all",
     raft: "all",
     api: "all",
     wal: "all",
@@ -174,6 +166,7 @@ const TABLE: Readonly<Record<string, Readonly<Record<string, "all" | "types" | "
   },
   "continuous-backup": {
     base: "all",
+    layouts: "all",
     api: "all",
     wal: "entry",
     backend: "all",
@@ -196,11 +189,12 @@ const TABLE: Readonly<Record<string, Readonly<Record<string, "all" | "types" | "
     joining: "all",
   },
   diagnostics: { base: "all", api: "all", wal: "entry", tls: "entry", doctor: "entry", server: "all", config: "types", metrics: "types" },
-  jobs: { base: "all", api: "all", mvcc: "entry", server: "all" },
+  jobs: { base: "all", layouts: "all", api: "all", mvcc: "entry", server: "all" },
   metrics: { base: "all", api: "all", peer: "types", server: "all", jobs: "entry" },
   transports: { base: "all", api: "all", "grpc-client": "entry", tls: "entry", metrics: "all", server: "entry" },
   "console/server": {
     base: "all",
+    layouts: "all",
     api: "all",
     wal: "entry",
     mvcc: "entry",
@@ -215,9 +209,10 @@ const TABLE: Readonly<Record<string, Readonly<Record<string, "all" | "types" | "
     "console/ui": ["src/console/ui/contract.ts"],
     client: [...["cancel-line", "job-record", "layout", "states"].map((file) => `src/client/jobs/${file}.ts`), "src/client/kv/txn.ts"],
   },
-  client: { base: "all", api: "all", "grpc-client": "entry", tls: "entry" },
+  client: { base: "all", layouts: "all", api: "all", "grpc-client": "entry", tls: "entry" },
   proxy: {
     base: "all",
+    layouts: "all",
     api: "all",
     watch: "all",
     "grpc-client": "entry",
@@ -253,6 +248,7 @@ const TABLE: Readonly<Record<string, Readonly<Record<string, "all" | "types" | "
   cli: {
     tls: "entry",
     base: "all",
+    layouts: "all",
     api: "entry",
     "grpc-client": "entry",
     server: "entry",
@@ -410,7 +406,7 @@ describe("imports", () => {
     const wrong = imports.filter(({ from, target }) => {
       if (isTest(from) || !target.startsWith("node:")) return false;
       const root = rootOf(from);
-      return PURE_ROOTS.has(root) || root === "api" || (root === "base" && !PLATFORM_FILES.test(from));
+      return PURE_ROOTS.has(root) || root === "api" || root === "layouts" || (root === "base" && !PLATFORM_FILES.test(from));
     });
     expect(wrong.map(describeImport)).toEqual([]);
   });
@@ -430,7 +426,9 @@ function uses(paths: readonly string[], pattern: RegExp): string[] {
 
 describe("sources", () => {
   it("the pure modules and base use no clock, randomness, timer or process", () => {
-    const pure = code.filter((path) => PURE_ROOTS.has(rootOf(path)) || (rootOf(path) === "base" && !PLATFORM_FILES.test(path)));
+    const pure = code.filter(
+      (path) => PURE_ROOTS.has(rootOf(path)) || rootOf(path) === "layouts" || (rootOf(path) === "base" && !PLATFORM_FILES.test(path)),
+    );
     expect(pure.length).toBeGreaterThan(10);
     expect(uses(pure, GLOBALS)).toEqual([]);
   });

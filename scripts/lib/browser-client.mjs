@@ -18,7 +18,8 @@ const NO_NODE_FETCH = "export const nodeFetch = () => undefined;\n";
 export function buildBrowserClient(bundle, built) {
   const parts = `${built}-browser`;
   try {
-    for (const folder of ["api", "base", "client", "net/tls"]) cpSync(join(built, folder), join(parts, folder), { recursive: true });
+    for (const folder of ["api", "base", "layouts", "client", "net/tls"])
+      cpSync(join(built, folder), join(parts, folder), { recursive: true });
     for (const name of readdirSync(join(parts, "api/gen")).filter((file) => file.endsWith(".js"))) {
       const file = join(parts, "api/gen", name);
       const text = readFileSync(file, "utf8");

@@ -1,6 +1,6 @@
 /** The transactions that set and remove the limit of a prefix. Their first operation is on its own key. */
 import { concatBytes, utf8Bytes } from "../base/bytes/bytes.ts";
-import { CEILINGS_FOLDER, LIMITS_FOLDER, type LimitSetting, SEPARATE_FOLDER } from "../base/prefix-limit.ts";
+import { CEILINGS_FOLDER, LIMITS_FOLDER, type LimitSetting, SEPARATE_FOLDER } from "../layouts/prefix-limit.ts";
 import { DeleteRangeRequest, PutRequest, RequestOp, TxnRequest } from "./gen/index.ts";
 
 export function setLimitRequest(prefix: Uint8Array, { bytes, keys, separate }: LimitSetting): TxnRequest {

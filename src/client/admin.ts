@@ -2,7 +2,7 @@
 
 import * as api from "../api/index.ts";
 import { concatBytes, utf8Bytes } from "../base/bytes/bytes.ts";
-import type { LimitSetting } from "../base/prefix-limit.ts";
+import type { LimitSetting } from "../layouts/prefix-limit.ts";
 import { type CallOptions, Deadline } from "./deadline.ts";
 import { InvalidUseError } from "./errors.ts";
 import { describe, type MemberInput, memberIds, stringifiableCopy } from "./ids.ts";

@@ -7,7 +7,7 @@
 import { RPC_ERRORS, RpcError, type RpcErrorReason, rpcError } from "../api/index.ts";
 import { EtcdError, GrpcCode } from "../base/errors.ts";
 import { isError } from "../base/is-error.ts";
-import { LIMIT_FORM, LIMIT_REACHED } from "../base/prefix-limit.ts";
+import { LIMIT_FORM, LIMIT_REACHED } from "../layouts/prefix-limit.ts";
 
 /** Reasons for errors raised by the client. The server's are in `RpcErrorReason`. */
 export type ClientErrorReason =

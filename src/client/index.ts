@@ -13,7 +13,7 @@ import { withSecret } from "./with-secret.ts";
 export { CompactedError, RpcError, type RpcErrorReason } from "../api/index.ts";
 export type { Clock, Timer } from "../base/clock.ts";
 export { EtcdError, GrpcCode } from "../base/errors.ts";
-export type { LimitSetting, PrefixLimit } from "../base/prefix-limit.ts";
+export type { LimitSetting, PrefixLimit } from "../layouts/prefix-limit.ts";
 export type { AlarmName, KeyChoice, MemberCallOptions, PermissionName, UsageOptions } from "./admin.ts";
 export { AuthClient, ClusterClient, MaintenanceClient } from "./admin.ts";
 export { EtcdClient } from "./client.ts";

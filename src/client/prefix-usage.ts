@@ -1,7 +1,7 @@
 /** The results of `maintenance.usage`. */
 import type * as api from "../api/index.ts";
 import { utf8Text } from "../base/bytes/bytes.ts";
-import type { LimitSetting, PrefixLimit } from "../base/prefix-limit.ts";
+import type { LimitSetting, PrefixLimit } from "../layouts/prefix-limit.ts";
 
 /** The space of a prefix or of one key. Sizes are in bytes, as the space quota counts them. */
 export interface Usage {

@@ -2,7 +2,7 @@
 import * as api from "../api/index.ts";
 import { EMPTY_BYTES, keyStringOf } from "../base/bytes/bytes.ts";
 import { EtcdError, GrpcCode } from "../base/errors.ts";
-import { LIMITS_FOLDER } from "../base/prefix-limit.ts";
+import { LIMITS_FOLDER } from "../layouts/prefix-limit.ts";
 import type { Services } from "../server/index.ts";
 import type { Namespace } from "./namespace.ts";
 import type { RangeCache } from "./range-cache.ts";

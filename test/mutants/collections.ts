@@ -110,6 +110,6 @@ export const COLLECTION_MUTANTS: readonly Mutant[] = [
   {
     name: "console-writes-no-entries",
     breaks: "an index has the records that the console edits or restores",
-    edits: [{ file: "src/base/collection-plan.ts", from: "keys.push(...sames.map((same) => same + id));", to: "" }],
+    edits: [{ file: "src/layouts/collection-plan.ts", from: "keys.push(...sames.map((same) => same + id));", to: "" }],
   },
 ];

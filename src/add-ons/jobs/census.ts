@@ -5,7 +5,7 @@
 import { settlesWithin } from "../../base/async/waiting.ts";
 import { bytesOfKey, type KeyString, utf8Text } from "../../base/bytes/bytes.ts";
 import { endOfPrefix, OPEN_END } from "../../base/bytes/range-end.ts";
-import { blocksLine, dueAtIn, isReady, JOB_FOLDERS, QUEUE_KEYS, sortableTime } from "../../base/job-folders.ts";
+import { blocksLine, dueAtIn, isReady, JOB_FOLDERS, QUEUE_KEYS, sortableTime } from "../../layouts/job-folders.ts";
 import type { StoreBrowser } from "../../mvcc/index.ts";
 import type { ServiceCore } from "../../server/services/core.ts";
 

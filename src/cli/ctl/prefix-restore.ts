@@ -8,10 +8,10 @@
 import type { ArchivedPrefix } from "../../add-ons/continuous-backup/tools/read-prefix.ts";
 import * as api from "../../api/index.ts";
 import { bytesOfKey, concatBytes, copyBytes, equalBytes, type KeyString, keyStringOf, utf8Text } from "../../base/bytes/bytes.ts";
-import { isIndexKey, type Keys, type KeyWrite, planOf, type ReadKeys, Rejection, rootsOf } from "../../base/collection-plan.ts";
 import { EtcdError } from "../../base/errors.ts";
-import { blockOf, type JobFates, jobKeyOf, type LeftOut, ownedAs, restoredKey, scopeOf } from "../../base/undo-rule.ts";
 import { msgpack } from "../../client/msgpack.ts";
+import { isIndexKey, type Keys, type KeyWrite, planOf, type ReadKeys, Rejection, rootsOf } from "../../layouts/collection-plan.ts";
+import { blockOf, type JobFates, jobKeyOf, type LeftOut, ownedAs, restoredKey, scopeOf } from "../../layouts/undo-rule.ts";
 import { ExitError } from "../cobra/command.ts";
 import type { Client } from "./client.ts";
 import { Status } from "./context.ts";

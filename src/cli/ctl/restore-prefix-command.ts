@@ -1,7 +1,7 @@
 /** restore-prefix: writes keys from a continuous backup into the running cluster. */
 
 import { EtcdError } from "../../base/errors.ts";
-import { LEFT_OUT } from "../../base/undo-rule.ts";
+import { LEFT_OUT } from "../../layouts/undo-rule.ts";
 import { POINT_FLAGS, pointOptions, timeText } from "../backup-flags.ts";
 import { type Command, ExitError } from "../cobra/command.ts";
 import { quoted } from "../cobra/go-format.ts";

@@ -1,6 +1,6 @@
 /** Records with declared indexes. `layout.ts` has their keys and invariants. */
 import { EMPTY_BYTES } from "../../base/bytes/bytes.ts";
-import { IndexKeys } from "../../base/stored-index.ts";
+import { IndexKeys } from "../../layouts/stored-index.ts";
 import type { EtcdClient } from "../client.ts";
 import { IndexNotReadyError } from "../concurrency/errors.ts";
 import type { WaitOptions } from "../concurrency/session.ts";

@@ -7,8 +7,8 @@
  */
 import { isRpcError, RangeRequest } from "../../api/index.ts";
 import { compareBytes, utf8Bytes, utf8Text } from "../../base/bytes/bytes.ts";
-import { closed, encodePart, encodeTime, STRING_END } from "../../base/key-parts.ts";
-import { END_OF_PARTS, valueAt } from "../../base/stored-index.ts";
+import { closed, encodePart, encodeTime, STRING_END } from "../../layouts/key-parts.ts";
+import { END_OF_PARTS, valueAt } from "../../layouts/stored-index.ts";
 import type { WaitOptions } from "../concurrency/session.ts";
 import { InvalidUseError } from "../errors.ts";
 import { narrow } from "../kv/cursor-page.ts";

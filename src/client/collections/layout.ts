@@ -4,7 +4,7 @@
  *     records/<id>                       the record
  *     owned/<id>                         the keys below `index/` that belong to the record
  *     indexes/<index>                    the index is registered
- *     index/<index>/definition           its definition (`base/stored-index.ts`)
+ *     index/<index>/definition           its definition (`layouts/stored-index.ts`)
  *     index/<index>/entries/<parts>!<id>
  *     index/<index>/pending/             the backfill has passed the ID in this key's value
  *     unique/<name>/completed            a unique index of this name has been complete
@@ -25,7 +25,7 @@
  * 3. That transaction fails if an index was registered or dropped since it read `indexes/`.
  * 4. A record owns few enough keys for one transaction to delete them.
  */
-import { type Format, type Part, StoredIndex } from "../../base/stored-index.ts";
+import { type Format, type Part, StoredIndex } from "../../layouts/stored-index.ts";
 import { decodeRecord } from "../concurrency/records.ts";
 import { InvalidUseError } from "../errors.ts";
 import { checkValue, FLAG, OptionNames, shown, type Values } from "../option-names.ts";

@@ -1,5 +1,5 @@
 /** The part of a write that needs no transaction. */
-import { valueAt } from "../../base/stored-index.ts";
+import { valueAt } from "../../layouts/stored-index.ts";
 import { InvalidUseError } from "../errors.ts";
 import { typeName } from "../values/fingerprint.ts";
 import { keyPath } from "../values/key-path.ts";

@@ -6,7 +6,7 @@
  */
 import { rpcError } from "../../api/index.ts";
 import { EMPTY_BYTES } from "../../base/bytes/bytes.ts";
-import { ENTRIES_MAX, type IndexKeys, StoredIndex, tooManyKeys } from "../../base/stored-index.ts";
+import { ENTRIES_MAX, type IndexKeys, StoredIndex, tooManyKeys } from "../../layouts/stored-index.ts";
 import { encodeRecord } from "../concurrency/records.ts";
 import { InvalidUseError } from "../errors.ts";
 import { leaseId } from "../ids.ts";

@@ -2,7 +2,7 @@
 import { isRpcError, KvService } from "../../api/index.ts";
 import { keyStringOf, utf8Bytes, utf8Text } from "../../base/bytes/bytes.ts";
 import { EtcdError } from "../../base/errors.ts";
-import { IndexKeys, StoredIndex } from "../../base/stored-index.ts";
+import { IndexKeys, StoredIndex } from "../../layouts/stored-index.ts";
 import type { RecordClient } from "../concurrency/records.ts";
 import type { CallOptions } from "../deadline.ts";
 import { InvalidUseError, UndecodableError } from "../errors.ts";

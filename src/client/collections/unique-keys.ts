@@ -7,7 +7,7 @@
  * Its commit fails if an entry with the key has appeared.
  */
 import { TextMap } from "../../base/collections/text-map.ts";
-import { END_OF_PARTS, type IndexKeys } from "../../base/stored-index.ts";
+import { END_OF_PARTS, type IndexKeys } from "../../layouts/stored-index.ts";
 import { DuplicateError } from "../concurrency/errors.ts";
 import type { WaitOptions } from "../concurrency/session.ts";
 import { endOf, type Index, partsIn } from "./layout.ts";

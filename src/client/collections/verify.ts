@@ -6,7 +6,7 @@
  * entry, with a revision for each page.
  */
 import { isRpcError } from "../../api/index.ts";
-import { valueAt } from "../../base/stored-index.ts";
+import { valueAt } from "../../layouts/stored-index.ts";
 import { IndexMismatchError } from "../concurrency/errors.ts";
 import type { WaitOptions } from "../concurrency/session.ts";
 import { readMany } from "../kv/many-keys.ts";

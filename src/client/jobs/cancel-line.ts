@@ -5,7 +5,7 @@
  * line is deleted last. So no job runs without its predecessors, even if the caller crashes.
  */
 import { isRpcError } from "../../api/index.ts";
-import { FOLDERS } from "../../base/job-folders.ts";
+import { FOLDERS } from "../../layouts/job-folders.ts";
 import type { CallOptions } from "../deadline.ts";
 import { compare, op, type TxnOp } from "../kv/txn.ts";
 import type { KeyValue } from "../values/coding.ts";

@@ -71,7 +71,7 @@ import {
   REVISION_DIGITS,
   sortableTime,
   TIME_DIGITS,
-} from "../../base/job-folders.ts";
+} from "../../layouts/job-folders.ts";
 import { deleteKey } from "../concurrency/delete-key.ts";
 import { encodeRecord } from "../concurrency/records.ts";
 import { type Compare, compare, type Op, op, type TxnOp } from "../kv/txn.ts";

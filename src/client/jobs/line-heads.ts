@@ -17,7 +17,7 @@
  * The alternative is a stored list of runnable lines. But a transaction cannot put a key twice, so
  * two `addOp` for one line could not maintain it, and every restore would have to repair it.
  */
-import { sortableTime } from "../../base/job-folders.ts";
+import { sortableTime } from "../../layouts/job-folders.ts";
 import { Batcher } from "../concurrency/batcher.ts";
 import type { RangeResult } from "../kv/results.ts";
 import { type Op, op } from "../kv/txn.ts";

@@ -13,7 +13,7 @@
  * entries without a job, so every call would still have to check it against the folders.
  */
 import { isRpcError } from "../../api/index.ts";
-import { FOLDERS } from "../../base/job-folders.ts";
+import { FOLDERS } from "../../layouts/job-folders.ts";
 import type { RecordClient } from "../concurrency/records.ts";
 import type { CallOptions } from "../deadline.ts";
 import type { ResponseHeader } from "../kv/results.ts";

@@ -1,5 +1,5 @@
 /** Lists the jobs of a queue by state and by line, at one revision. */
-import type { State } from "../../base/job-folders.ts";
+import type { State } from "../../layouts/job-folders.ts";
 import type { RecordClient } from "../concurrency/records.ts";
 import type { CallOptions } from "../deadline.ts";
 import { op } from "../kv/txn.ts";

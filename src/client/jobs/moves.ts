@@ -2,7 +2,7 @@
 
 import { isRpcError } from "../../api/index.ts";
 import { EMPTY_BYTES, utf8Bytes } from "../../base/bytes/bytes.ts";
-import { QUEUE_KEYS } from "../../base/job-folders.ts";
+import { QUEUE_KEYS } from "../../layouts/job-folders.ts";
 import { Batcher } from "../concurrency/batcher.ts";
 import { deleteKey } from "../concurrency/delete-key.ts";
 import { untilAnswered } from "../concurrency/outages.ts";

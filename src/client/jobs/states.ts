@@ -1,5 +1,5 @@
 /** The ranges of keys that hold the jobs in each state. */
-import { JOB_FOLDERS, type JobFolder, type State, sortableTime } from "../../base/job-folders.ts";
+import { JOB_FOLDERS, type JobFolder, type State, sortableTime } from "../../layouts/job-folders.ts";
 import type { QueueLayout } from "./layout.ts";
 
 /** In this order, the job that holds a line comes before those that wait for it. */

@@ -3,7 +3,7 @@
  * It writes once a second, because a write for each job would slow the queue down.
  */
 import type { Timer } from "../../base/clock.ts";
-import { QUEUE_KEYS } from "../../base/job-folders.ts";
+import { QUEUE_KEYS } from "../../layouts/job-folders.ts";
 import { CONFLICT, untilNoConflict } from "../concurrency/contention.ts";
 import { decodeRecord, encodeRecord, type RecordClient } from "../concurrency/records.ts";
 import { compare, op } from "../kv/txn.ts";

@@ -13,7 +13,7 @@
 import { pauseUnlessAborted } from "../../base/async/waiting.ts";
 import { EMPTY_BYTES } from "../../base/bytes/bytes.ts";
 import { EtcdError } from "../../base/errors.ts";
-import { sortableTime } from "../../base/job-folders.ts";
+import { sortableTime } from "../../layouts/job-folders.ts";
 import { ScheduleClockError } from "../concurrency/errors.ts";
 import { untilAnswered } from "../concurrency/outages.ts";
 import { decodeRecord, encodeRecord, type RecordClient } from "../concurrency/records.ts";

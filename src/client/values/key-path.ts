@@ -2,7 +2,7 @@
  * Builds keys from parts, so that they sort by those parts. This is a stored format, which
  * docs/internals/formats.md specifies.
  */
-import { closed, complement, encodePart, oneMinus, STRING_END } from "../../base/key-parts.ts";
+import { closed, complement, encodePart, oneMinus, STRING_END } from "../../layouts/key-parts.ts";
 import { InvalidUseError } from "../errors.ts";
 import { describe } from "../ids.ts";
 import { type Instant, instantToDate } from "./instant.ts";

@@ -1,5 +1,5 @@
 /** Names the format of a codec's bytes, so that a writer without the codec can read their fields. */
-import type { Format } from "../../base/stored-index.ts";
+import type { Format } from "../../layouts/stored-index.ts";
 import type { Codec } from "./codec.ts";
 import { withoutSchema } from "./validation.ts";
 

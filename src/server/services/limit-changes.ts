@@ -8,7 +8,7 @@ import { pause } from "../../base/async/waiting.ts";
 import { bytesOfKey, type KeyString, keyStringOf, utf8Bytes, utf8Text } from "../../base/bytes/bytes.ts";
 import { overlapOf } from "../../base/bytes/range-end.ts";
 import { EtcdError, GrpcCode } from "../../base/errors.ts";
-import { CEILINGS_FOLDER, LIMIT_FORM, LIMIT_KEYS, LIMITS_FOLDER, parseLimit } from "../../base/prefix-limit.ts";
+import { CEILINGS_FOLDER, LIMIT_FORM, LIMIT_KEYS, LIMITS_FOLDER, parseLimit } from "../../layouts/prefix-limit.ts";
 import type { CallContext } from "../calls/services.contract.ts";
 import { raftRequest } from "../consensus/raft-request.ts";
 import type { Verdict } from "../member/add-ons.contract.ts";

@@ -6,7 +6,7 @@
  * all members, also after a restart. A limit that 0.10.0 has set has no stored one. Each member then
  * decides for itself, and they differ only if the prefix's keys exceed the limit.
  */
-import { isLimit, type PrefixLimit } from "../../base/prefix-limit.ts";
+import { isLimit, type PrefixLimit } from "../../layouts/prefix-limit.ts";
 
 export type Dimension = "bytes" | "keys";
 

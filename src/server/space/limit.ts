@@ -21,7 +21,7 @@
 import { bytesOfKey, utf8Text } from "../../base/bytes/bytes.ts";
 import { EtcdError, GrpcCode } from "../../base/errors.ts";
 import type { Revision } from "../../base/ids.ts";
-import { hasMuchHistory, LIMIT_REACHED, type PrefixLimit } from "../../base/prefix-limit.ts";
+import { hasMuchHistory, LIMIT_REACHED, type PrefixLimit } from "../../layouts/prefix-limit.ts";
 import type { PrefixMeter } from "../../mvcc/index.ts";
 import { type Ceiling, type Dimension, decideCeiling, isSameLimit, SLACK } from "./ceiling.ts";
 

@@ -1,12 +1,12 @@
 /**
- * Follows the limits that operators have stored (`base/prefix-limit.ts`), and meters their prefixes.
+ * Follows the limits that operators have stored (`layouts/prefix-limit.ts`), and meters their prefixes.
  * It reads only the limits that change. `services/limit-checks.ts` enforces them.
  */
 import * as api from "../../api/index.ts";
 import type { CancelSignal, Slicer } from "../../base/async/slicer.ts";
 import { bytesOfKey, type KeyString, keyStringOf, utf8Text } from "../../base/bytes/bytes.ts";
 import { endOfPrefix } from "../../base/bytes/range-end.ts";
-import { CEILINGS_FOLDER, LIMIT_FORM, LIMIT_KEYS, LIMITS_FOLDER, parseLimit, SEPARATE_FOLDER } from "../../base/prefix-limit.ts";
+import { CEILINGS_FOLDER, LIMIT_FORM, LIMIT_KEYS, LIMITS_FOLDER, parseLimit, SEPARATE_FOLDER } from "../../layouts/prefix-limit.ts";
 import type { MvccStore, PrefixMeter } from "../../mvcc/index.ts";
 import type { Parts } from "../member/parts.ts";
 import type { State } from "../state/state.ts";

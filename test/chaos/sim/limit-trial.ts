@@ -11,7 +11,7 @@
  */
 import * as api from "../../../src/api/index.ts";
 import type { KeyString } from "../../../src/base/bytes/bytes.ts";
-import { LIMITS_FOLDER } from "../../../src/base/prefix-limit.ts";
+import { LIMITS_FOLDER } from "../../../src/layouts/prefix-limit.ts";
 import type { Limit } from "../../../src/server/space/limit.ts";
 import type { Dice } from "./dice.ts";
 import { scheduleFaults } from "./faults.ts";

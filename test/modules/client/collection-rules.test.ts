@@ -1,10 +1,10 @@
 /** The rules that `collection/layout.ts` states, on the inputs that have broken them. */
 import { describe, expect, it } from "vitest";
 import { z } from "zod";
-import { type Plan, planOf, type ReadKeys } from "../../../src/base/collection-plan.ts";
 import { Collection, DuplicateError, type IndexDefinitions, type RecordPageOptions, stm } from "../../../src/client/concurrency/index.ts";
 import { type EtcdClient, json, keyPath } from "../../../src/client/index.ts";
 import { msgpack } from "../../../src/client/msgpack.ts";
+import { type Plan, planOf, type ReadKeys } from "../../../src/layouts/collection-plan.ts";
 import { OldReplica } from "../../support/old-replica.ts";
 import { folderOf, started, withRole } from "./collection-setup.ts";
 

@@ -1,6 +1,5 @@
 /** `onGiveUp` is called at least once, and its `finish` commits at most once. */
 import { describe, expect, it, vi } from "vitest";
-import { ownedAs } from "../../../src/base/undo-rule.ts";
 import {
   type GiveUpContext,
   NonRetryableError,
@@ -9,6 +8,7 @@ import {
   type WorkQueueOptions,
 } from "../../../src/client/concurrency/index.ts";
 import { type EtcdClient, json, op } from "../../../src/client/index.ts";
+import { ownedAs } from "../../../src/layouts/undo-rule.ts";
 import { startTestEtcd } from "../../../src/testing/index.ts";
 import { eventually } from "../../support/waiting.ts";
 import { hang, obey, quiet, simulated } from "./job-support.ts";

@@ -1,10 +1,10 @@
 /** Ordered keys, the order of retries, and postponed jobs. */
 import { describe, expect, it } from "vitest";
 import { keyStringOf } from "../../../src/base/bytes/bytes.ts";
-import { blockOf, ownedAs, restoredKey } from "../../../src/base/undo-rule.ts";
 import { type Job, NonRetryableError, RetryAfterError, WorkQueue } from "../../../src/client/concurrency/index.ts";
 import { type EtcdClient, InvalidUseError, op } from "../../../src/client/index.ts";
 import { LINES_MAX } from "../../../src/client/jobs/line-heads.ts";
+import { blockOf, ownedAs, restoredKey } from "../../../src/layouts/undo-rule.ts";
 import { startTestEtcd } from "../../../src/testing/index.ts";
 import { skewed } from "../../support/skewed-client.ts";
 import { eventually } from "../../support/waiting.ts";

@@ -1,7 +1,7 @@
 /** The ceilings of limits, and separate limits, on real members. */
 import { describe, expect, it, onTestFinished } from "vitest";
-import { CEILINGS_FOLDER, LIMIT_KEYS, LIMITS_FOLDER, SEPARATE_FOLDER } from "../../../src/base/prefix-limit.ts";
 import { createClient, type EtcdClient, op, type Usage } from "../../../src/client/index.ts";
+import { CEILINGS_FOLDER, LIMIT_KEYS, LIMITS_FOLDER, SEPARATE_FOLDER } from "../../../src/layouts/prefix-limit.ts";
 import { startTestEtcd, type TestEtcd } from "../../../src/testing/index.ts";
 import { DEFAULT_TIMEOUTS, startCluster } from "../../support/cluster.ts";
 

@@ -1,10 +1,10 @@
 /** Limits of prefixes, on real members. */
 import { describe, expect, it, onTestFinished, vi } from "vitest";
 import * as api from "../../../src/api/index.ts";
-import { LIMITS_FOLDER, type PrefixLimit } from "../../../src/base/prefix-limit.ts";
 import { Queue, WorkQueue } from "../../../src/client/concurrency/index.ts";
 import { grpc } from "../../../src/client/grpc/index.ts";
 import { compare, createClient, type EtcdClient, mayHaveHappened, op } from "../../../src/client/index.ts";
+import { LIMITS_FOLDER, type PrefixLimit } from "../../../src/layouts/prefix-limit.ts";
 import { startTestEtcd } from "../../../src/testing/index.ts";
 import { DEFAULT_TIMEOUTS, startCluster } from "../../support/cluster.ts";
 import { eventually } from "../../support/waiting.ts";

@@ -1,6 +1,7 @@
 /** Replays the store's history, and checks each booking against its job at every revision. */
-import { jobKeyOf } from "../../../src/base/undo-rule.ts";
+
 import type { EtcdClient, WatchEvent } from "../../../src/client/index.ts";
+import { jobKeyOf } from "../../../src/layouts/undo-rule.ts";
 import { check } from "./checks.ts";
 
 const END = "end";

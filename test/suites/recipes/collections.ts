@@ -6,9 +6,9 @@
  * A client's name begins with its user, who is "root" or may only use the collection of that name.
  */
 import { z } from "zod";
-import { type KeyWrite, planOf, Rejection } from "../../../src/base/collection-plan.ts";
 import { Collection, type IndexDefinitions, type RecordSelection, stm, type Transaction } from "../../../src/client/concurrency/index.ts";
 import { compare, type EtcdClient, EtcdError, keyPath, op } from "../../../src/client/index.ts";
+import { type KeyWrite, planOf, Rejection } from "../../../src/layouts/collection-plan.ts";
 import { OldReplica } from "../../support/old-replica.ts";
 import { check, isExpected, MEMBERS, type RecipeRun, settle, untilOver, untilRecovered } from "./checks.ts";
 import { type Counted, checkHistory, entriesIn, type Item, type Seen, select } from "./collections-model.ts";

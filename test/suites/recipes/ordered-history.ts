@@ -1,6 +1,7 @@
 /** Replays the history of a queue of ordered jobs, whose IDs begin with their key and a dot. */
-import { jobKeyOf } from "../../../src/base/undo-rule.ts";
+
 import type { EtcdClient, WatchEvent } from "../../../src/client/index.ts";
+import { jobKeyOf } from "../../../src/layouts/undo-rule.ts";
 import { check, eventsSinceStart, type RecipeRun } from "./checks.ts";
 
 /** The prefixes of the keys that the test's handlers and its operator write. */

@@ -1,7 +1,8 @@
 /** An operator who aborts, imports, cancels and restores the ordered jobs of the queue `q`. */
-import { blockOf, type LineBlock, ownedAs, restoredKey } from "../../../src/base/undo-rule.ts";
+
 import type { WorkQueue } from "../../../src/client/concurrency/index.ts";
 import { compare, type EtcdClient, type KeyValue, type Op, op } from "../../../src/client/index.ts";
+import { blockOf, type LineBlock, ownedAs, restoredKey } from "../../../src/layouts/undo-rule.ts";
 import { check, isExpected, type RecipeRun, settle } from "./checks.ts";
 import { MARKS } from "./ordered-history.ts";
 

@@ -4,7 +4,7 @@ import { KeyValue } from "../../../api/index.ts";
 import { copyBytes, type KeyString, keyStringOf } from "../../../base/bytes/bytes.ts";
 import { hashOfText, LargeMap } from "../../../base/collections/large-map.ts";
 import type { LeaseId, Revision } from "../../../base/ids.ts";
-import { JobFates, jobKeyOf } from "../../../base/undo-rule.ts";
+import { JobFates, jobKeyOf } from "../../../layouts/undo-rule.ts";
 import { decodeLeaseRow, leaseRowKey } from "../../../lease/index.ts";
 import { EtcdRows } from "../../../mvcc/index.ts";
 import { isTombstoneKey, mainOf } from "../../../mvcc/rows/revision.ts";

@@ -4,7 +4,7 @@
  */
 import type { KeyString } from "../../../base/bytes/bytes.ts";
 import { endOfPrefix } from "../../../base/bytes/range-end.ts";
-import { INDEXES_MAX, isIndexKey, rootsOf } from "../../../base/collection-plan.ts";
+import { INDEXES_MAX, isIndexKey, rootsOf } from "../../../layouts/collection-plan.ts";
 import type { CollectionResponse } from "../../ui/contract.ts";
 import { withReadView } from "./call-budget.ts";
 import { type ConsoleHandler, Reader } from "./console-core.ts";

@@ -3,7 +3,7 @@
  */
 import { type KeyString, keyStringOf } from "../../../base/bytes/bytes.ts";
 import { endOfPrefix } from "../../../base/bytes/range-end.ts";
-import { isIndexKey } from "../../../base/collection-plan.ts";
+import { isIndexKey } from "../../../layouts/collection-plan.ts";
 import type { KnownChange, StoreBrowser } from "../../../mvcc/index.ts";
 import type { DeletedKey, DeletedResponse, HistoryResponse, KeyChange } from "../../ui/contract.ts";
 import { type CallBudget, rowsOf, withReadView } from "./call-budget.ts";

@@ -11,7 +11,7 @@ import { base64Text, type KeyString, utf8Text } from "../../../base/bytes/bytes.
 import { endOfPrefix } from "../../../base/bytes/range-end.ts";
 import { TextMap } from "../../../base/collections/text-map.ts";
 import { hexId, type LeaseId } from "../../../base/ids.ts";
-import { type ClaimMode, claimIn, holdersAmong, isEmbeddedClaim } from "../../../base/lock-claims.ts";
+import { type ClaimMode, claimIn, holdersAmong, isEmbeddedClaim } from "../../../layouts/lock-claims.ts";
 import type { Lessor } from "../../../lease/index.ts";
 import type { KnownChange, StoreBrowser } from "../../../mvcc/index.ts";
 import type { Claim, Lock, LocksResponse } from "../../ui/contract.ts";

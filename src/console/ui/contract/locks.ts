@@ -1,5 +1,5 @@
 /** The calls of the Locks page. See `../contract.ts`. */
-import type { ClaimMode } from "../../../base/lock-claims.ts";
+import type { ClaimMode } from "../../../layouts/lock-claims.ts";
 import type { Bytes, Int64, Next, Page, Time } from "./basics.ts";
 
 export interface LocksCalls {
@@ -17,7 +17,7 @@ export interface LocksRequest {
   readonly from?: Next;
 }
 
-/** Locks and elections in name order. `base/lock-claims.ts` describes their keys. */
+/** Locks and elections in name order. `layouts/lock-claims.ts` describes their keys. */
 export interface LocksResponse extends Page {
   readonly locks: readonly Lock[];
   /** The caller may not read all the requested locks, and those are left out. */

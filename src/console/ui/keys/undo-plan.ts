@@ -1,10 +1,10 @@
 /** Applies the undo rule to deleted keys. It is loaded on demand, and shares no code with the page. */
-import { isIndexKey, rootsOf } from "../../../base/collection-plan.ts";
-import { blockOf, JobFates, jobKeyOf, ownedAs, restoredKey } from "../../../base/undo-rule.ts";
+import { isIndexKey, rootsOf } from "../../../layouts/collection-plan.ts";
+import { blockOf, JobFates, jobKeyOf, ownedAs, restoredKey } from "../../../layouts/undo-rule.ts";
 import type { ByteText } from "../bytes/byte-text.ts";
 import type { DeletedKey } from "../contract.ts";
 
-export { isIndexKey, planOf } from "../../../base/collection-plan.ts";
+export { isIndexKey, planOf } from "../../../layouts/collection-plan.ts";
 
 /** The key that is written for a deleted key, which is in base64. */
 export function targetOf(key: string, modRevision: string | undefined): ByteText {

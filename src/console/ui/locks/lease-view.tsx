@@ -1,6 +1,6 @@
 /** The detail view of a lease: its TTL, its attached keys and a button to revoke it. */
 import { useState } from "preact/hooks";
-import { claimIn } from "../../../base/lock-claims.ts";
+import { claimIn } from "../../../layouts/lock-claims.ts";
 import { duration, hexId, plural } from "../bytes/amounts.ts";
 import { type ByteText, fromBase64, toBase64 } from "../bytes/byte-text.ts";
 import { callV3 } from "../member/calls.ts";

@@ -2,7 +2,7 @@
  * A lock's timeline, derived from the changes under its name. Each claim has a bar that is light
  * while it waited and solid while it held the lock.
  */
-import { type ClaimMode, holdersAmong } from "../../../base/lock-claims.ts";
+import { type ClaimMode, holdersAmong } from "../../../layouts/lock-claims.ts";
 import { duration, hexId, moment } from "../bytes/amounts.ts";
 import { type ByteText, fromBase64, toBase64 } from "../bytes/byte-text.ts";
 import type { Claim, KeyChange } from "../contract.ts";

@@ -11,7 +11,7 @@
  */
 
 import { signal } from "@preact/signals";
-import type { Keys, KeyWrite, Plan, ReadKeys } from "../../../base/collection-plan.ts";
+import type { Keys, KeyWrite, Plan, ReadKeys } from "../../../layouts/collection-plan.ts";
 import { type ByteText, fromBase64, rangeEndOf, toBase64 } from "../bytes/byte-text.ts";
 import { texts } from "../texts.ts";
 import { CallError, call, callV3, NOT_WRITTEN, UNREACHABLE, writeV3 } from "./calls.ts";

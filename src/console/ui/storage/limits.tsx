@@ -1,5 +1,5 @@
 /** The limited prefixes, fullest first. Limits are changed on the command line. */
-import { hasMuchHistory } from "../../../base/prefix-limit.ts";
+import { hasMuchHistory } from "../../../layouts/prefix-limit.ts";
 import { count, plural, size } from "../bytes/amounts.ts";
 import { fromBase64 } from "../bytes/byte-text.ts";
 import type { Usage } from "../contract.ts";

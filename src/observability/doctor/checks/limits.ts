@@ -1,8 +1,8 @@
 /** Checks of the limits of prefixes. */
 
 import type { PrefixSpace } from "../../../api/diagnostics.contract.ts";
-import { hasMuchHistory } from "../../../base/prefix-limit.ts";
 import { count, plural, size } from "../../../base/text/amounts.ts";
+import { hasMuchHistory } from "../../../layouts/prefix-limit.ts";
 import { type Check, finding, namesOf } from "../subject.ts";
 import { HIGH_SHARE } from "./storage.ts";
 

@@ -3,7 +3,7 @@
  * Keys have one character per byte, and may begin with a client's namespace. The keys of a job are
  * described in client/jobs/layout.ts.
  */
-import { TextMap } from "./collections/text-map.ts";
+import { TextMap } from "../base/collections/text-map.ts";
 import { asLine, FOLDERS, folderNamed, isReady, type JobFolder, placeAt, QUEUE_KEYS, sortableTime } from "./job-folders.ts";
 
 export const LEFT_OUT = {
