@@ -43,14 +43,14 @@ test("a revision has a time before the next sample, but not before it is written
   await memory.close();
 });
 
-test("revision times are saved within ten seconds, so they survive a crash", async () => {
+test("revision times are saved within a minute, so they survive a crash", async () => {
   using directory = mkdtempDisposableSync(join(tmpdir(), "holdfast-times-"));
   await using etcd = await startTestEtcd();
   const clock = new ManualClock();
   const options = { clock, member: () => etcd.server.server, file: { disk: systemDisk(), directory: directory.path } };
   const crashed = await recorderOf({ revision: 0 }, options);
   const { revision } = await etcd.client.put("a", "b");
-  for (let second = 0; second < 10; second += 1) {
+  for (let second = 0; second < 60; second += 1) {
     await eventually("the next sample is scheduled", () => clock.pending > 0);
     clock.advance(1000);
   }

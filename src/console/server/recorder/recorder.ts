@@ -20,8 +20,8 @@ import { READING_MS, type SeriesImage, SeriesRing } from "./series.ts";
 import { TrafficWindow } from "./traffic-window.ts";
 
 const TICK_MS = 1000;
-/** A crash loses the timestamps since the last save. Only a new revision causes a save. */
-const SAVE_MS = 10_000;
+/** A crash loses the timestamps since the last save. Each save rewrites up to 300 kB, which wears flash. */
+const SAVE_MS = 60_000;
 const FILE = "revision-times";
 
 export interface RecorderOptions {
