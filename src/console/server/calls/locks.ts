@@ -14,7 +14,7 @@ import { hexId, type LeaseId } from "../../../base/ids.ts";
 import { type ClaimMode, claimIn, holdersAmong, isEmbeddedClaim } from "../../../layouts/lock-claims.ts";
 import type { Lessor } from "../../../lease/index.ts";
 import type { KnownChange, StoreBrowser } from "../../../mvcc/index.ts";
-import type { Claim, Lock, LocksResponse } from "../../ui/contract.ts";
+import type { ListedClaim, Lock, LocksResponse } from "../../ui/contract.ts";
 import { type CallBudget, withReadView } from "./call-budget.ts";
 import { type ConsoleCore, type ConsoleHandler, Reader } from "./console-core.ts";
 import { timed } from "./history.ts";
@@ -147,11 +147,11 @@ async function describeLocks(
   left: RemainingTtls,
 ): Promise<Lock[]> {
   const locks: Lock[] = [];
-  const shown: (Found & { readonly claims: Claim[]; readonly seconds: number | undefined })[] = [];
+  const shown: (Found & { readonly claims: ListedClaim[]; readonly seconds: number | undefined })[] = [];
   for (const [name, claims] of names) {
     const found = claimsThere(browser, claims);
     if (found.length === 0) continue;
-    const described: Claim[] = [];
+    const described: ListedClaim[] = [];
     const blocker = await blockerOf(browser, name, found);
     const held = { holders: holdersAmong(found), ...(blocker === undefined ? {} : { blocker: encoded(blocker) }) };
     locks.push({ name: encoded(name), claims: described, count: found.length, ...held });

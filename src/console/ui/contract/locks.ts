@@ -28,7 +28,7 @@ export interface Lock {
   /** Without the slash that precedes the lease ID. */
   readonly name: Bytes;
   /** The holders, followed by the waiters in queue order. At most 100 are listed. */
-  readonly claims: readonly Claim[];
+  readonly claims: readonly ListedClaim[];
   readonly count: number;
   /** More than 1 if readers share the lock. With a `blocker`, they may still be waiting. */
   readonly holders: number;
@@ -39,7 +39,7 @@ export interface Lock {
   readonly blocker?: Bytes;
 }
 
-export interface Claim {
+export interface ListedClaim {
   readonly mode: ClaimMode;
   readonly key: Bytes;
   readonly lease: Int64;

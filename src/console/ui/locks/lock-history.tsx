@@ -5,7 +5,7 @@
 import { type ClaimMode, holdersAmong } from "../../../layouts/lock-claims.ts";
 import { duration, hexId, moment } from "../bytes/amounts.ts";
 import { type ByteText, fromBase64, toBase64 } from "../bytes/byte-text.ts";
-import type { Claim, KeyChange } from "../contract.ts";
+import type { KeyChange, ListedClaim } from "../contract.ts";
 import { about, memberNow } from "../member/about.ts";
 import { useFullPage } from "../member/full-pages.ts";
 import { ListState } from "../parts/list-state.tsx";
@@ -29,7 +29,7 @@ interface Tenure {
 
 interface LockHistoryProps {
   readonly name: ByteText;
-  readonly claims: readonly Claim[];
+  readonly claims: readonly ListedClaim[];
   /** The first claim waits for a key that is no claim of this lock. */
   readonly isBlocked: boolean;
 }
@@ -118,7 +118,7 @@ function heldFor({ held, ended }: Tenure, now: number): string {
 function tenuresOf(
   name: ByteText,
   changes: readonly KeyChange[],
-  claims: readonly Claim[],
+  claims: readonly ListedClaim[],
   identities: ReadonlyMap<string | undefined, ByteText>,
 ): Tenure[] {
   const all: Tenure[] = [];
@@ -150,7 +150,7 @@ function tenuresOf(
 }
 
 /** The keys that existed before the first of `changes`, which are oldest first. */
-function earlierClaims(changes: readonly KeyChange[], claims: readonly Claim[]): string[] {
+function earlierClaims(changes: readonly KeyChange[], claims: readonly ListedClaim[]): string[] {
   const begin = Number(changes[0]?.modRevision ?? 0);
   const firstOf = new Map([...changes].reverse().map((change) => [change.key, change]));
   return [

@@ -2,7 +2,7 @@
 import { useState } from "preact/hooks";
 import { duration, moment, plural } from "../bytes/amounts.ts";
 import { type ByteText, fromBase64, toBase64, typed } from "../bytes/byte-text.ts";
-import type { Claim, Lock } from "../contract.ts";
+import type { ListedClaim, Lock } from "../contract.ts";
 import { about, memberNow } from "../member/about.ts";
 import { addressOf } from "../member/address.ts";
 import { useFullPage } from "../member/full-pages.ts";
@@ -113,7 +113,7 @@ function LockRow({ lock, isChosen }: { readonly lock: Lock; readonly isChosen: b
   );
 }
 
-function Since({ claim }: { readonly claim: Claim }) {
+function Since({ claim }: { readonly claim: ListedClaim }) {
   if (claim.since === undefined) return <>{texts.atRevision(claim.createRevision)}</>;
   return (
     <span title={texts.atRevision(claim.createRevision)}>
