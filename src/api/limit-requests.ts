@@ -1,4 +1,7 @@
-/** The transactions that set and remove the limit of a prefix. Their first operation is on its own key. */
+/**
+ * The transactions that set and remove the limit of a prefix. Their first operation is on its own
+ * key.
+ */
 import { concatBytes, utf8Bytes } from "../base/bytes/bytes.ts";
 import { CEILINGS_FOLDER, LIMITS_FOLDER, type LimitSetting, SEPARATE_FOLDER } from "../layouts/prefix-limit.ts";
 import { DeleteRangeRequest, PutRequest, RequestOp, TxnRequest } from "./gen/index.ts";

@@ -3,7 +3,9 @@
  * every backup, snapshot and earlier release keeps it.
  */
 
-/** Begins the three folders, in which the limited prefix is a key's name. Only root may write there. */
+/**
+ * Begins the three folders, in which the limited prefix is a key's name. Only root may write there.
+ */
 export const LIMIT_KEYS = "holdfast/prefix-";
 export const LIMITS_FOLDER = "holdfast/prefix-limits/";
 export const CEILINGS_FOLDER = "holdfast/prefix-ceilings/";
@@ -44,7 +46,9 @@ export function isLimit(given: unknown): given is PrefixLimit {
   return fields.length > 0 && fields.every(isValid);
 }
 
-/** A compaction ends the history of all prefixes, so it is advised only for a tenth of the usage. */
+/**
+ * A compaction ends the history of all prefixes, so it is advised only for a tenth of the usage.
+ */
 export function hasMuchHistory(currentBytes: number, historyBytes: number): boolean {
   return 9 * historyBytes >= currentBytes;
 }

@@ -6,9 +6,13 @@
 import type { Clock } from "../../base/clock.ts";
 import type { Logger } from "../../base/logger.ts";
 
-/** More than a worker's default grace time, and less than the 20 s that a replica waits for consent. */
+/**
+ * More than a worker's default grace time, and less than the 20 s that a replica waits for consent.
+ */
 const HOLD_MS_MAX = 15_000;
-/** After its last job, a worker revokes its lease. Its replica then closes, which ends the delay. */
+/**
+ * After its last job, a worker revokes its lease. Its replica then closes, which ends the delay.
+ */
 const LINGER_MS = 1000;
 const RECOUNT_MS = 200;
 

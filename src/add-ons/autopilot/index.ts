@@ -20,7 +20,9 @@ export interface JoiningOptions {
   /** Present exactly if `ServerConfig.isReplica` is set. */
   readonly replica: ReplicaConfig | undefined;
   readonly createRecovery?: ((site: ReplicaSite) => Recovery) | undefined;
-  /** Present if the replicas are embedded in a program, which closes its workers before its member. */
+  /**
+   * Present if the replicas are embedded in a program, which closes its workers before its member.
+   */
   readonly hasActiveJobs?: ((core: ServiceCore) => Promise<boolean>) | undefined;
 }
 

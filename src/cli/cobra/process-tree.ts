@@ -21,8 +21,8 @@ export class ProcessTree {
   #killAtMs = Number.POSITIVE_INFINITY;
 
   /**
-   * @param variables in the child's environment, and together in no unrelated one. They identify the
-   * descendants whose parent has exited.
+   * @param variables in the child's environment, and together in no unrelated one. They identify
+   * the descendants whose parent has exited.
    */
   constructor(child: ChildProcess, variables: Readonly<Record<string, string>>) {
     this.#child = child;

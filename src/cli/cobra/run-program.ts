@@ -57,7 +57,8 @@ async function supervise(words: readonly string[], variables: Variables, signal:
   listen("exit", () => tree.kill());
   listeners.use(addAbortListener(signal, () => terminate(true)));
   const status = await statusOf(child);
-  // A program that ends by itself may leave a daemon on purpose. An interrupted one leaves its steps.
+  // A program that ends by itself may leave a daemon on purpose. An interrupted one leaves its
+  // steps.
   if (terminating === undefined && (wasSignaled || child.signalCode !== null)) terminate(true);
   await terminating;
   return status;

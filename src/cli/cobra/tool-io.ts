@@ -21,8 +21,9 @@ export interface ToolIo extends ToolOutput {
   onSignal(handler: (signal: StopSignal) => void): () => void;
   /**
    * Runs a program with inherited streams and these extra variables. Resolves with its exit status,
-   * and rejects if it cannot start. With `signal`, the program and its descendants are terminated by
-   * an abort, and by whatever would end this process. `variables` must then be unique to this run.
+   * and rejects if it cannot start. With `signal`, the program and its descendants are terminated
+   * by an abort, and by whatever would end this process. `variables` must then be unique to this
+   * run.
    */
   runProgram(words: readonly string[], variables: Readonly<Record<string, string>>, signal?: AbortSignal): Promise<number>;
 }

@@ -78,7 +78,10 @@ export class JobExistsError extends ClientError {
   }
 }
 
-/** A transaction cannot change the job, because a worker is running it. The call has changed nothing. */
+/**
+ * A transaction cannot change the job, because a worker is running it. The call has changed
+ * nothing.
+ */
 export class JobRunningError extends ClientError {
   readonly id: string;
 

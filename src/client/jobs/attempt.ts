@@ -72,7 +72,9 @@ const SUCCEEDED: Outcome = { kind: "succeeded" };
 const INTERRUPTED: Outcome = { kind: "interrupted" };
 const claimsOfRuns = new WeakMap<object, ActiveJob>();
 
-/** The claim that ends with the commit of this run of an `stm` function, if it is in `finishWith`. */
+/**
+ * The claim that ends with the commit of this run of an `stm` function, if it is in `finishWith`.
+ */
 export function claimFinishedBy(run: object): ActiveJob | undefined {
   return claimsOfRuns.get(run);
 }

@@ -34,7 +34,9 @@ import { endOf } from "./states.ts";
 
 /** A worker with this many notices claims no jobs, so a broken `onGiveUp` cannot fill the store. */
 const HELD_MAX = 10_000;
-/** How long a suspect's call runs before the next one starts. It grows until a crash comes first. */
+/**
+ * How long a suspect's call runs before the next one starts. It grows until a crash comes first.
+ */
 const PROBATION = { firstMs: 1000, factor: 4, maxMs: 600_000 } as const;
 const NOT_DONE: ClaimEnd = { ops: [] };
 

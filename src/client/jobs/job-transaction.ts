@@ -5,8 +5,8 @@
  * Invariants:
  * 1. The commit compares the payload and the `ready`, `active` or `dead` key of each job that was
  *    looked up. A claim deletes that key, so either the claim or the change comes first.
- * 2. The claim of a live worker is never changed: see invariant 3 in layout.ts. A worker whose claim
- *    has gone takes that for the commit of its own `finish`, in every release.
+ * 2. The claim of a live worker is never changed: see invariant 3 in layout.ts. A worker whose
+ *    claim has gone takes that for the commit of its own `finish`, in every release.
  * 3. Every change rewrites or deletes the payload. A worker that has lost its lease acknowledges a
  *    job late by the payload's revision, and so cannot acknowledge the changed one.
  */

@@ -101,8 +101,8 @@ export interface RescheduleAtOptions extends CallOptions {
 
 /**
  * A queue inside an `stm` function. Its changes commit with the transaction, and later calls see
- * them. A change of a running job throws `JobRunningError`. In `finishWith`, the finishing job counts
- * as finished.
+ * them. A change of a running job throws `JobRunningError`. In `finishWith`, the finishing job
+ * counts as finished.
  */
 export interface QueueTransaction<V = string> {
   /** Undefined if the job has finished or never existed. */
@@ -112,7 +112,9 @@ export interface QueueTransaction<V = string> {
    * from the old one, not even its due time or key. Returns whether there was one.
    */
   replace(value: ValueInput<V>, options: JobOptions & { readonly id: string }): Promise<boolean>;
-  /** Changes only the value, so the job keeps its state and place. False if there is no such job. */
+  /**
+   * Changes only the value, so the job keeps its state and place. False if there is no such job.
+   */
   setValue(id: string, value: ValueInput<V>): Promise<boolean>;
   /** Gives a job a new due time. False unless it is delayed, or waiting and not ordered. */
   reschedule(id: string, options: Pick<RescheduleOptions, "delayMs"> | Pick<RescheduleAtOptions, "runAt">): Promise<boolean>;

@@ -43,7 +43,9 @@ export class JobLookup {
     return (await this.findAt(id, { ...options, revision: 0 })).job;
   }
 
-  /** All reads use one revision, so a job that moves meanwhile is still found. 0 is the current one. */
+  /**
+   * All reads use one revision, so a job that moves meanwhile is still found. 0 is the current one.
+   */
   async findAt(id: string, { revision: wanted, ...options }: CallOptions & { readonly revision: number }): Promise<Finding> {
     const { jobs, dead, due, ready, active, deadKeyed, activeKeyed, timed, waiting } = this.#layout;
     const { deadOrdered, activeOrdered, unsorted, waitingOrdered } = this.#layout;

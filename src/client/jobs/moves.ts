@@ -149,7 +149,8 @@ export class Moves {
       return writes;
     };
     const moveWith = (usual: ClaimEnd): TxnOp => {
-      // If the response is lost, the notice or the stored record shows whether this move gave the job up.
+      // If the response is lost, the notice or the stored record shows whether this move gave the
+      // job up.
       const { givenUp, ops } = ifAborted ?? usual;
       const record = givenUp && (ops.at(-1) as PutOp);
       const isRecorded = record === undefined ? [] : [op.txn({ if: [compare.value(record.key, "=", record.value)] })];

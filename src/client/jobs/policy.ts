@@ -63,9 +63,9 @@ export interface RetryOptions<V = any, K = any> {
    */
   readonly onError?: ((error: unknown, attempt: FailedAttempt | undefined) => void) | undefined;
   /**
-   * Called at least once when a job is given up for any reason. It is called again if it throws, and
-   * in another process if its own dies. Pass its writes to `job.finish` to commit them once. Default:
-   * emit a process warning, unless your own `onError` has received the job's last error.
+   * Called at least once when a job is given up for any reason. It is called again if it throws,
+   * and in another process if its own dies. Pass its writes to `job.finish` to commit them once.
+   * Default: emit a process warning, unless your own `onError` has received the job's last error.
    */
   readonly onGiveUp?: ((job: GiveUpContext<V, K>) => unknown) | undefined;
 }

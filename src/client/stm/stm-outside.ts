@@ -1,8 +1,8 @@
 /**
  * Notes the writes that an `stm` function makes through its client instead of its transaction. If
- * one of them changes a key that the commit compares, every attempt would have a conflict and repeat
- * it. So after such a conflict, the next attempt may not send a write to that key.
- * Browsers cannot see such writes, because they have no `AsyncLocalStorage`.
+ * one of them changes a key that the commit compares, every attempt would have a conflict and
+ * repeat it. So after such a conflict, the next attempt may not send a write to that key. Browsers
+ * cannot see such writes, because they have no `AsyncLocalStorage`.
  */
 import type { DeleteRangeRequest, PutRequest, TxnRequest, TxnResponse } from "../../api/index.ts";
 import { EMPTY_BYTES, equalBytes } from "../../base/bytes/bytes.ts";

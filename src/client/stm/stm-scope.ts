@@ -29,7 +29,9 @@ export class StmScope {
     this.#namespaceLength = inner.length;
   }
 
-  /** Runs a recipe's call after the earlier ones. The transaction does not commit before its end. */
+  /**
+   * Runs a recipe's call after the earlier ones. The transaction does not commit before its end.
+   */
   inOrder<Result>(call: () => Promise<Result>): Promise<Result> {
     return this.attempt.calls.inOrder(call);
   }

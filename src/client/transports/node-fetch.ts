@@ -127,7 +127,9 @@ function denoFetch(): ClosableFetch | undefined {
   return client && { fetch: send, close: () => client.close() };
 }
 
-/** Calls `send` after the TLS handshake, if there is one. Fails the request if that takes too long. */
+/**
+ * Calls `send` after the TLS handshake, if there is one. Fails the request if that takes too long.
+ */
 function whenConnected(request: Outgoing, socket: Socket, send: () => void): void {
   if (!socket.connecting) {
     send();

@@ -55,8 +55,8 @@ export interface CallerOptions {
 const ATTEMPT_MS = 5000;
 const RETRY_WINDOW_MS = 15_000;
 /**
- * The retries after `auth-old-revision`, whose pauses add up to 7 s. They outlast a script that adds
- * users, and still end if the cause is an outdated token in the transport's `headers`.
+ * The retries after `auth-old-revision`, whose pauses add up to 7 s. They outlast a script that
+ * adds users, and still end if the cause is an outdated token in the transport's `headers`.
  */
 const OLD_REVISION = { retries: 20, firstMs: 5, maxMs: 500 };
 const PLAIN: CallContext = {};

@@ -20,7 +20,9 @@ const COUNT_AT = 0.8;
 const UNANSWERED_MAX = 2;
 /** The checks in one silence timeout. */
 export const CHECK_PARTS = 10;
-/** By default, etcd skips at most one progress notification, and sends one every 10 to 11 minutes. */
+/**
+ * By default, etcd skips at most one progress notification, and sends one every 10 to 11 minutes.
+ */
 const ETCD_SILENCE_MS_MAX = 25 * 60_000;
 
 interface Hub {

@@ -22,7 +22,10 @@ const PORT_MAX = 65_535;
 const BOOTSTRAP_EXPECT = 3;
 /** Replicas are scaled down without notice, so autopilot removes those that stay away. */
 const MIN_VOTERS = 3;
-/** A record takes an operation for each index, so etcd's 128 fit only a dozen bookings with their jobs. */
+/**
+ * A record takes an operation for each index, so etcd's 128 fit only a dozen bookings with their
+ * jobs.
+ */
 const DEFAULTS: EtcdConfig = { dataDir: "default.etcd", autopilot: true, console: "auto", maxTxnOps: 1024 };
 const DEAD_AFTER_MS = 30_000;
 /** Autopilot accepts no shorter threshold. */

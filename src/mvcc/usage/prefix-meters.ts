@@ -3,9 +3,9 @@
  * walks its prefix once, and then follows each write. After a compaction, it walks the history that
  * was compacted, and subtracts it.
  *
- * Invariant: a settled meter equals a `reportUsage` of its prefix, less those of the separate meters
- * within it. Until it is settled, it pins the compaction that it has accounted for, so the rows that
- * it must subtract are still there.
+ * Invariant: a settled meter equals a `reportUsage` of its prefix, less those of the separate
+ * meters within it. Until it is settled, it pins the compaction that it has accounted for, so the
+ * rows that it must subtract are still there.
  */
 import type { Slicer } from "../../base/async/slicer.ts";
 import type { KeyString } from "../../base/bytes/bytes.ts";

@@ -20,7 +20,10 @@ import type { PeerRequestKind, SnapshotInfo } from "./transport.ts";
 
 const HEAD = ["from", "to", "term"];
 
-/** The records of protocol version 1, in the order of their numbers. msgpackr finds each by its fields. */
+/**
+ * The records of protocol version 1, in the order of their numbers. msgpackr finds each by its
+ * fields.
+ */
 const RECORDS = {
   voteRequest: [...HEAD, "pre", "lastIndex", "lastTerm", "commit", "commitTerm", "transfer"],
   voteResponse: [...HEAD, "pre", "granted", "commit", "commitTerm"],
@@ -134,7 +137,10 @@ function recordOf(message: Message): object {
   }
 }
 
-/** Triples of type, term and data. The index is not sent: the first entry follows prevIndex, and so on. */
+/**
+ * Triples of type, term and data. The index is not sent: the first entry follows prevIndex, and so
+ * on.
+ */
 function flatEntries(entries: readonly Entry[], prevIndex: number): unknown[] {
   const flat: unknown[] = [];
   let expected = prevIndex;
@@ -146,7 +152,10 @@ function flatEntries(entries: readonly Entry[], prevIndex: number): unknown[] {
   return flat;
 }
 
-/** The result is in the buffer that all users of msgpackr in this process share. Copy it immediately. */
+/**
+ * The result is in the buffer that all users of msgpackr in this process share. Copy it
+ * immediately.
+ */
 function pack(value: object): Uint8Array {
   return packr.pack(value, RESET_BUFFER_MODE);
 }

@@ -25,7 +25,9 @@ const POLL_MS_MAX = 50;
 export interface LimitChange {
   readonly request: WriteRequest;
   readonly context: CallContext;
-  /** The prefixes whose limit it may set. Undefined until {@link checkLimitChange} has passed it. */
+  /**
+   * The prefixes whose limit it may set. Undefined until {@link checkLimitChange} has passed it.
+   */
   limitedPrefixes: readonly KeyString[] | undefined;
 }
 

@@ -62,7 +62,8 @@ export function createMaintenanceService(core: MaintenanceCore, deps: Maintenanc
 
   async function alarm(request: api.AlarmRequest, context: CallContext): Promise<api.AlarmResponse> {
     core.requireServing(context);
-    // `endpoint health` lists them, also with a certificate that names no user. `/health` shows as much.
+    // `endpoint health` lists them, also with a certificate that names no user. `/health` shows as
+    // much.
     if (request.action === api.AlarmAction.GET) await core.access.requireCredentials(context);
     else await requireCurrentRoot(core, context);
     // The reference crashes on an unknown action.

@@ -3,8 +3,8 @@
  *
  * Invariant: a stricter limit never raises the ceiling, a looser one never lowers it, and the same
  * one keeps it. The ceiling is stored with the limit that it was decided for, so it is the same on
- * all members, also after a restart. A limit that 0.10.0 has set has no stored one. Each member then
- * decides for itself, and they differ only if the prefix's keys exceed the limit.
+ * all members, also after a restart. A limit that 0.10.0 has set has no stored one. Each member
+ * then decides for itself, and they differ only if the prefix's keys exceed the limit.
  */
 import { isLimit, type PrefixLimit } from "../../layouts/prefix-limit.ts";
 

@@ -18,8 +18,8 @@ import { type Branch, putCost } from "./write-cost.ts";
 /** Kubernetes marks an object as deleted, and then removes each of its finalizers. */
 const CLEANUP_UPDATES = 3;
 /**
- * Cleanup may add a little, such as a timestamp. The factor ends once the keys take that share of the
- * ceiling, so that a compaction still makes space for a rewrite.
+ * Cleanup may add a little, such as a timestamp. The factor ends once the keys take that share of
+ * the ceiling, so that a compaction still makes space for a rewrite.
  */
 const CLEANUP_GROWTH = { bytes: 256, factor: 1.1, untilShare: 3 / 4 } as const;
 /** kube-apiserver writes it before each compaction. */

@@ -3,8 +3,8 @@
  *
  * - At the limit, a request is rejected if any of its branches would grow the prefix. Cleanup still
  *   passes, by a judgment that may be wrong (`limit-demand.ts`).
- * - At the ceiling (`ceiling.ts`), every put is rejected. That check guesses nothing: each put counts
- *   as a new key.
+ * - At the ceiling (`ceiling.ts`), every put is rejected. That check guesses nothing: each put
+ *   counts as a new key.
  * - At `CLEANUP_SHARE` of the store's quota, cleanup is rejected too.
  * - At `PENDING_SHARE` of the quota in pending writes, further ones wait.
  *

@@ -1,6 +1,6 @@
 /**
- * Follows the limits that operators have stored (`layouts/prefix-limit.ts`), and meters their prefixes.
- * It reads only the limits that change. `services/limit-checks.ts` enforces them.
+ * Follows the limits that operators have stored (`layouts/prefix-limit.ts`), and meters their
+ * prefixes. It reads only the limits that change. `services/limit-checks.ts` enforces them.
  */
 import * as api from "../../api/index.ts";
 import type { CancelSignal, Slicer } from "../../base/async/slicer.ts";

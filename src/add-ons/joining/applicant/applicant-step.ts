@@ -119,7 +119,9 @@ function found(record: ReplicaRecord, round: Round): ApplicantStep {
   return wait(record, `these members do not agree that the founders are ${round.founders}, in this order: ${missing.join(", ")}`);
 }
 
-/** Nothing speaks against a first deployment, so the operator need not wait for the other founders. */
+/**
+ * Nothing speaks against a first deployment, so the operator need not wait for the other founders.
+ */
 function lacksWord({ bootstrap, advice, restored, responses }: Round): boolean {
   const mayBeEmpty = (one: JoinResponse): boolean =>
     "founder" in one ? !one.founder.knowsCluster && one.founder.restored === undefined : ["self", "silent"].includes(one.outcome);

@@ -1,6 +1,6 @@
 /**
- * Withdraws the clean stop of an ephemeral store that resumes with another backup URL, or with none.
- * The old record would otherwise let an heir restore an outdated state, and report no loss.
+ * Withdraws the clean stop of an ephemeral store that resumes with another backup URL, or with
+ * none. The old record would otherwise let an heir restore an outdated state, and report no loss.
  *
  * A failure only causes a warning, because a broken bucket is the usual reason for such a change.
  */

@@ -86,7 +86,9 @@ function continues({ replaces, formerName }: Provenance, cluster: string): boole
   return cluster === formerName || replaces.some((one) => isSameCluster(one, cluster));
 }
 
-/** `--replace` holds only at the URL of the restore, and until another store backs up a write there. */
+/**
+ * `--replace` holds only at the URL of the restore, and until another store backs up a write there.
+ */
 function isReplacement({ replacement, history }: Provenance, { timelines }: Surroundings): boolean {
   if (!timelines.some(({ name }) => name === replacement?.timeline)) return false;
   const others = timelines.filter(({ name }) => historyIdentityOfTimeline(name) !== history);

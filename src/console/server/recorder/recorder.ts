@@ -20,7 +20,10 @@ import { READING_MS, type SeriesImage, SeriesRing } from "./series.ts";
 import { TrafficWindow } from "./traffic-window.ts";
 
 const TICK_MS = 1000;
-/** A crash loses the timestamps since the last save. Each save rewrites up to 300 kB, which wears flash. */
+/**
+ * A crash loses the timestamps since the last save. Each save rewrites up to 300 kB, which wears
+ * flash.
+ */
 const SAVE_MS = 60_000;
 const FILE = "revision-times";
 

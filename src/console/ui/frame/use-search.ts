@@ -61,7 +61,9 @@ function lowerCase(bytes: ByteText): ByteText {
   return text === undefined ? bytes : fromText(text.toLowerCase());
 }
 
-/** The text within a JSON string. Python and PHP escape all but ASCII, and .NET does it in capitals. */
+/**
+ * The text within a JSON string. Python and PHP escape all but ASCII, and .NET does it in capitals.
+ */
 function inJson(text: string): ByteText[] {
   const quoted = JSON.stringify(text).slice(1, -1);
   const code = (unit: string): string => unit.charCodeAt(0).toString(16).padStart(4, "0");
