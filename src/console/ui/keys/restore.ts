@@ -173,6 +173,7 @@ export async function restoreData(
         else if (outcome === undefined) expired.push(...batch.filter(({ last }) => last.key === toBase64(one.version.key)));
         else if (outcome.written) {
           restored += 1;
+          onProgress(restored);
           written.set(toBase64(one.version.key), { version: one.version, target: one.key, writtenAt: outcome.revision });
         } else rewritten += 1;
       }
@@ -187,7 +188,6 @@ export async function restoreData(
         if (race === undefined) broughtBack(version, writtenAt);
         else races.push(race);
       }
-      onProgress(restored);
     }
     return expired;
   };
