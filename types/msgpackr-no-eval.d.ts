@@ -2,3 +2,7 @@
 declare module "msgpackr/unpack-no-eval" {
   export { Unpackr } from "msgpackr/unpack";
 }
+
+declare module "msgpackr/index-no-eval" {
+  export { Packr, RESET_BUFFER_MODE } from "msgpackr/pack";
+}

@@ -2,7 +2,7 @@
  * `holdfast/msgpack`: a codec for values that JSON cannot represent. It is a separate entry point
  * so that only its users load the library.
  */
-// This entry of msgpackr needs no native addon, so it runs wherever the client does.
+// This entry of msgpackr also works without its native addon, so it runs wherever the client does.
 
 import { Packr } from "msgpackr/pack";
 import { utf8Bytes } from "../base/bytes/bytes.ts";

@@ -1,3 +1,4 @@
+import { execFileSync } from "node:child_process";
 import * as fc from "fast-check";
 import { Unpackr } from "msgpackr";
 import { describe, expect, test } from "vitest";
@@ -219,6 +220,17 @@ describe("raft messages", () => {
     const structures: string[][] = [[], [], [], [], ["from", "to", "term", "commit", "round"]];
     const unpackr = new Unpackr({ structures, int64AsType: "bigint" });
     expect(unpackr.unpack(Buffer.from(bytes))).toEqual([{ from: 1n, to: 2n, term: 3, commit: 70, round: 2 ** 33 }]);
+  });
+
+  test("an extension that the program adds to msgpackr does not change a frame", () => {
+    // In its own process, because an extension cannot be removed.
+    const program = `
+      import { addExtension } from "msgpackr";
+      import { decodeRequest, encodeRequest } from ${JSON.stringify(new URL("message-codec.ts", import.meta.url))};
+      addExtension({ Class: Uint8Array, type: 5, pack: (bytes) => bytes, unpack: (bytes) => bytes });
+      console.log(decodeRequest(encodeRequest(1, "status", Uint8Array.of(7))).body[0]);`;
+    const options = { cwd: import.meta.dirname, encoding: "utf8", env: {} } as const;
+    expect(execFileSync(process.execPath, ["--input-type=module", "--eval", program], options)).toBe("7\n");
   });
 
   test("the proposer's context does not travel", () => {

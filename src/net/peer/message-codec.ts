@@ -7,7 +7,8 @@
  * so that a malformed message ends as a {@link PeerFrameError} and never reaches raft (failure
  * catalogue BR22, I14).
  */
-import { Packr, RESET_BUFFER_MODE } from "msgpackr/pack";
+// This entry is a copy without the native addon, and without the extensions that a program adds.
+import { Packr, RESET_BUFFER_MODE } from "msgpackr/index-no-eval";
 import { assert, unreachable } from "../../base/assert.ts";
 import { concatBytes, utf8Bytes, utf8Text } from "../../base/bytes/bytes.ts";
 import type { GrpcCode } from "../../base/errors.ts";
@@ -152,10 +153,7 @@ function flatEntries(entries: readonly Entry[], prevIndex: number): unknown[] {
   return flat;
 }
 
-/**
- * The result is in the buffer that all users of msgpackr in this process share. Copy it
- * immediately.
- */
+/** The result is in msgpackr's shared buffer. Copy it immediately. */
 function pack(value: object): Uint8Array {
   return packr.pack(value, RESET_BUFFER_MODE);
 }

@@ -67,8 +67,7 @@ export function entryAt(log: LogView, index: LogIndex): Entry | undefined {
 }
 
 /**
- * Whether the log holds nothing from any leader. Such a member has not published itself
- * (start/joining.ts).
+ * Whether the log holds nothing from any leader. Such a member has not published itself.
  */
 export function isPristine(log: Pick<LogView, "lastTerm">): boolean {
   return log.lastTerm <= FOUNDING_TERM;

@@ -20,7 +20,7 @@ export interface Table {
 
 export function tableIn(directory: string, number: number, sizeBytes: number): Table {
   const stem = String(number).padStart(6, "0");
-  // LevelDB also reads tables with the ending of its earlier versions; level-copy.ts uses that.
+  // LevelDB also reads tables with the ending of its earlier versions; copy.ts uses that.
   const name = existsSync(join(directory, `${stem}.sst`)) ? `${stem}.sst` : `${stem}.ldb`;
   return { path: join(directory, name), name: `${stem}.ldb`, sizeBytes };
 }
