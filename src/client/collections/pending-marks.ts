@@ -20,6 +20,7 @@
 import { EMPTY_BYTES, utf8Bytes } from "../../base/bytes/bytes.ts";
 import { IndexNotReadyError } from "../concurrency/errors.ts";
 import { compare, op } from "../kv/txn.ts";
+import { outsideStm } from "../stm/stm-outside.ts";
 import type { StmScope } from "../stm/stm-scope.ts";
 import { endOf, type Index } from "./layout.ts";
 import { cannotWrite, type ReadOptions, type Stored, WAIT_MS } from "./stored.ts";
@@ -114,13 +115,12 @@ export async function excludeRivals<T>(
 
 /** False if there is no space for it. */
 function createGuard<T>({ client }: Stored<T>, { guard }: Index, signal: AbortSignal): Promise<boolean> {
-  return client
+  const creation = client
     .txn()
     .if(compare.absent(guard))
-    .do(op.put(guard, EMPTY_BYTES, { ttlSeconds: GUARD_TTL_SECONDS }))
-    .commit({ signal, retry: "always" })
-    .then(
-      () => true,
-      (error) => (cannotWrite(error) ? false : Promise.reject(error)),
-    );
+    .do(op.put(guard, EMPTY_BYTES, { ttlSeconds: GUARD_TTL_SECONDS }));
+  return outsideStm(() => creation.commit({ signal, retry: "always" })).then(
+    () => true,
+    (error) => (cannotWrite(error) ? false : Promise.reject(error)),
+  );
 }

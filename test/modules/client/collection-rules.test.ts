@@ -1,4 +1,5 @@
 /** The rules that `collection/layout.ts` states, on the inputs that have broken them. */
+import { AsyncResource } from "node:async_hooks";
 import { describe, expect, it } from "vitest";
 import { z } from "zod";
 import { Collection, DuplicateError, type IndexDefinitions, type RecordPageOptions, stm } from "../../../src/client/concurrency/index.ts";
@@ -273,11 +274,13 @@ describe("a unique index", { timeout: 60_000 }, () => {
     const users = open(client, { email });
     await users.indexed();
     let id = 100;
+    // It runs in this context, as another process's write does.
+    const writeAsOld = AsyncResource.bind(() => new OldReplica(client, "users").put(user(id++)));
     const signUp = stm(
       client,
       async (tx) => {
         await users.in(tx).put(user(1));
-        await new OldReplica(client, "users").put(user(id++));
+        await writeAsOld();
       },
       { attemptsMax: 10 },
     );
