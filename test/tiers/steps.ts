@@ -103,7 +103,7 @@ const FULL: Steps = {
   histories: { run: "suite histories --fresh --count 8 --budget 120", seconds: 130, ...AGED },
   helm: { run: "suite helm small upgrade", seconds: 40 },
   "restore-prefix": { run: "suite restore-prefix --kubernetes $HOLDFAST_KUBERNETES", seconds: 12 },
-  tenants: { run: "suite tenants --kubernetes $HOLDFAST_KUBERNETES", seconds: 720 },
+  tenants: { run: "suite tenants --kubernetes $HOLDFAST_KUBERNETES --minutes 1", seconds: 140 },
 };
 
 function stepForEach(prefix: string, names: readonly string[], step: (name: string) => Step): Steps {
@@ -121,6 +121,7 @@ const EXTENDED: Steps = {
   nextjs: { run: "suite nextjs", seconds: 150 },
   kubeadm: { run: "suite kubeadm --kubernetes $HOLDFAST_KUBERNETES", seconds: 200 },
   "prefix-limits": { run: "suite prefix-limits --kubernetes $HOLDFAST_KUBERNETES", seconds: 750 },
+  tenants: { run: "suite tenants --kubernetes $HOLDFAST_KUBERNETES", seconds: 690 },
   compatibility: { run: "suite compatibility", seconds: 600, ...RELEASED },
   ...stepForEach("shipped", ["debian", "compose", "kubelet"], (part) => ({
     run: `suite shipped --only ${part}`,

@@ -40,7 +40,7 @@ describe("the client without Node", () => {
       const files = [...reachable(entry, BROWSER_BYTES)];
       expect(files.length).toBeGreaterThan(30);
       const packages = entry.includes("concurrency") ? ["uint8array-extras", "croner"] : ["uint8array-extras"];
-      expect(files.filter((file) => !/^src\/(client|api|base)\//.test(file))).toEqual(packages);
+      expect(files.filter((file) => !/^src\/(client|api|base|layouts)\//.test(file))).toEqual(packages);
       const own = files.filter((file) => file.startsWith("src/client/"));
       expect(
         own.filter((file) =>
@@ -61,7 +61,7 @@ describe("the client without Node", () => {
     // Over gRPC nothing of the server comes along either.
     expect(
       [...reachable("src/client/grpc/index.ts")].filter(
-        (file) => !/^(src\/(client|api|base|net\/grpc-client|net\/tls\/(?!acceptor|identity))\/?|node:)/.test(file),
+        (file) => !/^(src\/(client|api|base|layouts|net\/grpc-client|net\/tls\/(?!acceptor|identity))\/?|node:)/.test(file),
       ),
     ).toEqual([]);
   });
