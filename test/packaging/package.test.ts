@@ -397,7 +397,7 @@ describe("the packed package", () => {
     const files = packed.flatMap((path) => /^dist\/types\/(.*)\.d\.ts$/.exec(path)?.[1] ?? []);
     expect(files).toContain("client/client");
     // `server.services` and `server.failed` have their types there.
-    expect(files.filter((path) => !/^(index$|(api|base|client|config|embed|fastify|mount|testing)\/)/.test(path)).sort()).toEqual([
+    expect(files.filter((path) => !/^(index$|(api|base|layouts|client|config|embed|fastify|mount|testing)\/)/.test(path)).sort()).toEqual([
       "server/calls/services.contract",
       "server/failures/server-failed",
       "server/index",
