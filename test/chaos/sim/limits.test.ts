@@ -31,6 +31,7 @@ const MUTANTS = [
 it.for(IS_FULL ? MUTANTS : [])("the trial detects %s", { timeout: 180_000 }, async ([mutant, scenario, check]) => {
   const faulty = await trialWith(mutant);
   let violation: string | undefined;
-  for (let seed = 7; seed < 30 && violation === undefined; seed += 1) ({ violation } = await faulty(seed, scenario));
+  // A seed can end at another check first: a ceiling that has risen also lets the prefix exceed P1.
+  for (let seed = 7; seed < 30 && !violation?.startsWith(`${check}:`); seed += 1) ({ violation } = await faulty(seed, scenario));
   expect(violation).toMatch(new RegExp(`^${check}:`));
 });
