@@ -41,7 +41,7 @@ export interface GiveUpContext<V = string, K = string>
     Pick<AttemptContext<V, K>, "signal" | "finish" | "finishIf" | "finishWith"> {}
 
 /** Options that work queues and schedules share. They apply to the handlers in this process. */
-// biome-ignore lint/suspicious/noExplicitAny: options without type arguments must fit a client with any codecs
+// biome-ignore lint/suspicious/noExplicitAny: options without type arguments must fit any codecs
 export interface RetryOptions<V = any, K = any> {
   /** How many times a handler may fail before the job is given up. Default 5. */
   readonly attempts?: number | undefined;

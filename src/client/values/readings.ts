@@ -44,7 +44,7 @@ export class Readings {
     else if (this.#byKey.get(key)?.push(reading) === undefined) this.#byKey.set(key, [reading]);
   }
 
-  /** Each read returns new objects, so those in `value` show which one it comes from. By default, the last. */
+  /** Each read returns new objects, so those in `value` identify its reading. By default, the last. */
   of(key: string, value: unknown): Reading | undefined {
     const readings = this.#byKey.get(key) ?? [];
     if (readings.length < 2) return readings[0];
