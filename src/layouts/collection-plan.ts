@@ -292,7 +292,8 @@ function parseJson(stored: Uint8Array): unknown {
 function withoutRecords(root: string, idPrefix: string, indexes: readonly IndexKeys[]): KeyWrite[] {
   const emptied = indexes.flatMap(({ folder, pending, registration }) => [
     ...["entries/", "skipped/", "duplicates/"].map((name) => ({ key: folder + name, isPrefix: true })),
-    idPrefix === "" ? { key: pending, isPrefix: true } : { key: pending, value: "" },
+    { key: pending + idPrefix, isPrefix: true },
+    ...(idPrefix === "" ? [] : [{ key: pending, value: "" }]),
     // A running backfill compares it.
     { key: registration, value: "" },
   ]);

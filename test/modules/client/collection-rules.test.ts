@@ -3,9 +3,9 @@ import { AsyncResource } from "node:async_hooks";
 import { describe, expect, it } from "vitest";
 import { z } from "zod";
 import { Collection, DuplicateError, type IndexDefinitions, type RecordPageOptions, stm } from "../../../src/client/concurrency/index.ts";
-import { type EtcdClient, json, keyPath } from "../../../src/client/index.ts";
+import { type EtcdClient, json, keyPath, op } from "../../../src/client/index.ts";
 import { msgpack } from "../../../src/client/msgpack.ts";
-import { type Plan, planOf, type ReadKeys } from "../../../src/layouts/collection-plan.ts";
+import { type KeyWrite, type Plan, planOf, type ReadKeys } from "../../../src/layouts/collection-plan.ts";
 import { OldReplica } from "../../support/old-replica.ts";
 import { folderOf, started, withRole } from "./collection-setup.ts";
 
@@ -28,6 +28,30 @@ const invalidUse = { reason: "invalid-use" };
 async function fill(users: { put(one: User): Promise<void> }, count: number): Promise<void> {
   await Promise.all(Array.from({ length: count }, (_, id) => users.put(user(id))));
 }
+
+async function deletePrefixAsConsole(client: EtcdClient, prefix: string): Promise<void> {
+  const read: ReadKeys = async ({ key }) => {
+    const { kvs, revision } = await client.range(key, { prefix: true });
+    return { revision: BigInt(revision), kvs: kvs.map((kv) => ({ ...kv, lease: "0" })) };
+  };
+  const write = { key: prefix, isPrefix: true };
+  const { writes } = (await planOf(write, read)) as Plan;
+  const operationOf = ({ key, value, isPrefix = false }: KeyWrite) =>
+    value === undefined ? op.delete(key, { prefix: isPrefix }) : op.put(key, value);
+  await client
+    .txn()
+    .do(...[write, ...writes].map(operationOf))
+    .commit();
+}
+
+it("a deletion of some records by their prefix deletes their marks, and no others", { timeout: 60_000 }, async () => {
+  const client = await started();
+  await open(client, { team }).indexed();
+  for (const id of [6, 70]) await new OldReplica<User>(client, "users").put(user(id));
+  await deletePrefixAsConsole(client, `users/records/${keyPath(6)}`);
+  const { keys } = await client.keys("users/index/", { prefix: true });
+  expect(keys.flatMap(({ key }) => /pending\/(.+)/.exec(key)?.[1] ?? [])).toEqual([keyPath(70)]);
+});
 
 describe("a selection", { timeout: 60_000 }, () => {
   const schema = z.object({ id: z.number(), user: z.string(), at: z.coerce.date() });
@@ -202,12 +226,7 @@ describe("a unique index", { timeout: 60_000 }, () => {
     const client = await started();
     await fill(open(client, {}), 300);
     await open(client, { email }).indexed();
-    const read: ReadKeys = async ({ key }) => {
-      const { kvs, revision } = await client.range(key, { prefix: true });
-      return { revision: BigInt(revision), kvs: kvs.map((kv) => ({ ...kv, lease: "0" })) };
-    };
-    const { writes } = (await planOf({ key: "users/records/tenant/", isPrefix: true }, read)) as Plan;
-    for (const { key, value } of writes) await (value === undefined ? client.delete(key, { prefix: true }) : client.put(key, value));
+    await deletePrefixAsConsole(client, "users/records/tenant/");
     await expect(open(client, { email }).put(user(2000, { email: "299@x" }))).rejects.toThrow(DuplicateError);
   });
 
