@@ -10,6 +10,10 @@ const server = ["--server", SERVER];
 const library = ["--module", join(ROOT, "dist/index.js")];
 
 const { args, options } = chooseProgram("bench", {
+  steady: {
+    about: "latency, CPU time and memory of three members with TLS under an ordinary load",
+    args: typescript("test/bench/steady/main.ts", ...server),
+  },
   load: {
     about: "throughput, latency and memory under load; --help lists the workloads",
     args: typescript("test/bench/run/main.ts", ...server),

@@ -50,6 +50,14 @@ func main() {
 		_ = flags.Parse(os.Args[2:])
 		set.recorded = readValues(*values)
 		documents(strings.Split(*endpoints, ","), set, *updates, time.Duration(*seconds*float64(time.Second)))
+	case "steady":
+		tlsDirectory := flags.String("tls", "", "a directory with ca.crt, member.crt and member.key")
+		rate := flags.Float64("rate", 100, "updates per second, and as many gets")
+		seconds := flags.Int("seconds", 30, "how long")
+		compacts := flags.Bool("compact", false, "compact after three quarters of the time")
+		_ = flags.Parse(os.Args[2:])
+		set := documentSet{count: 1000, bytes: 2048, namespaces: 20}
+		steady(strings.Split(*endpoints, ","), *tlsDirectory, set, *rate, time.Duration(*seconds)*time.Second, *compacts)
 	case "failover":
 		writers := flags.Int("writers", 8, "concurrent writers")
 		_ = flags.Parse(os.Args[2:])
@@ -63,7 +71,7 @@ func main() {
 }
 
 func usage() {
-	fmt.Fprintln(os.Stderr, "usage: go-client check|bench|documents|failover|rounds -endpoints host:port[,...]")
+	fmt.Fprintln(os.Stderr, "usage: go-client check|bench|documents|steady|failover|rounds -endpoints host:port[,...]")
 	os.Exit(2)
 }
 
