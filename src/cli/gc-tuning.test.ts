@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { collectsOften, countsBuffersWithHeap, growingPercent, isQuietLoad, mayYoungGrow } from "./gc-tuning.ts";
+import { collectsOften, growingPercent, isQuietLoad, mayYoungGrow } from "./gc-tuning.ts";
 
 test("a small heap may grow by 64 MB between collections, and a large one uses V8's default", () => {
   const MB = 1024 * 1024;
@@ -23,14 +23,6 @@ test("a member collects often only without a lasting load, and if it is small or
   const often = (busyMs: number, residentMb: number, memoryMb: number): boolean => collectsOften(busyMs, residentMb * 1e6, memoryMb * 1e6);
   expect([often(0, 100, 8000), often(1000, 100, 8000), often(0, 300, 512)]).toEqual([true, true, true]);
   expect([often(1500, 100, 8000), often(0, 300, 8000), often(1500, 300, 512)]).toEqual([false, false, false]);
-});
-
-test("buffers count with the heap only under a heavy load, with a fixed allowance and memory to spare", () => {
-  const counts = (cpuShare: number, percent: number, residentMb: number, memoryMb: number): boolean =>
-    countsBuffersWithHeap(cpuShare, percent, residentMb * 1e6, memoryMb * 1e6);
-  expect([counts(0.9, 200, 300, 8000), counts(0.5, 60, 500, 1100)]).toEqual([true, true]);
-  expect([counts(0.3, 200, 300, 8000), counts(0.9, 0, 300, 8000), counts(0.9, 10, 100, 8000)]).toEqual([false, false, false]);
-  expect([counts(0.9, 200, 100, 512), counts(0.9, 200, 600, 1100)]).toEqual([false, false]);
 });
 
 test("a burst grows only a small young generation, and a lasting load grows any", () => {

@@ -8,8 +8,6 @@
  * - V8 runs a full collection when allocations since the last reach a share of the heap size, and
  *   it counts off-heap memory, which holds all keys and values. With a small heap, 8 KB writes
  *   would cause ten a second. A fixed allowance makes those collections rare.
- * - V8 also runs one for every 64 MB of new buffers, even if they are still in use. Counted together
- *   with the heap, they may grow by the allowance plus 30 %, which saves a third of those collections.
  */
 
 import { lateBuiltin } from "../base/system/builtin.ts";
@@ -29,7 +27,6 @@ const LOOK_MS = 500;
 const SMALL_PROCESS_BYTES_MAX = 256 * 1024 * 1024;
 /** A member that uses less of a CPU can afford frequent collections, and stays smaller with them. */
 const QUIET = { cpuShare: 0.15, loopShare: 0.5, busyMsMax: 1500, percent: 10 };
-const HEAVY_CPU_SHARE = 0.5;
 /** A young generation of more than `bytes` is enough, until a member has been busy for `busyMs`. */
 const YOUNG = { bytes: 3 * 1024 * 1024, busyMs: 15_000 };
 /**
@@ -64,14 +61,6 @@ export function collectsOften(busyMs: number, residentBytes: number, memory: num
   return busyMs < QUIET.busyMsMax && (residentBytes <= SMALL_PROCESS_BYTES_MAX || residentBytes > memory / 2);
 }
 
-/**
- * It costs up to 100 MB, so it needs a heavy load and free memory. It also needs the fixed allowance,
- * without which V8 would let unused buffers grow to several times a large heap.
- */
-export function countsBuffersWithHeap(cpuShare: number, percent: number, residentBytes: number, memory: number): boolean {
-  return cpuShare >= HEAVY_CPU_SHARE && percent >= PERCENT_MIN && memory >= ROOM_BYTES_MAX * ROOM_SHARE && residentBytes <= memory / 2;
-}
-
 type V8 = typeof import("node:v8");
 
 /**
@@ -86,7 +75,6 @@ export function tuneCollections(): void {
   const limitBytes = heapLimitBytes();
   const setYoungFactor = flagSetter(v8, "--semi-space-growth-factor", 2);
   const setOldPercent = flagSetter(v8, "--heap-growing-percent", 0);
-  const setCountsBuffers = switchSetter(v8, "external-memory-accounted-in-global-limit");
   let cpu = process.cpuUsage();
   let loop = performance.eventLoopUtilization();
   let busyMs = 0;
@@ -104,9 +92,7 @@ export function tuneCollections(): void {
     setYoungFactor(mayYoungGrow(youngBytes(v8), busyMs, limitBytes - usedBytes) ? 2 : 1);
     const residentBytes = readResidentBytes() ?? Number.POSITIVE_INFINITY;
     const percentMax = collectsOften(busyMs, residentBytes, memory) ? QUIET.percent : Number.POSITIVE_INFINITY;
-    const percent = Math.min(percentMax, growingPercent(usedBytes, memory));
-    setOldPercent(percent);
-    setCountsBuffers(countsBuffersWithHeap(cpuShare, percent, residentBytes, memory));
+    setOldPercent(Math.min(percentMax, growingPercent(usedBytes, memory)));
     sinceBusyMs = isQuiet ? sinceBusyMs + LOOK_MS : 0;
     if (!isQuiet) return;
     quietMs += LOOK_MS;
@@ -125,14 +111,6 @@ function flagSetter(v8: V8, flag: string, standard: number): (value: number) => 
     if (Math.abs(value - current) <= current / 10) return;
     current = value;
     v8.setFlagsFromString(`${flag}=${value}`);
-  };
-}
-
-function switchSetter(v8: V8, name: string): (isOn: boolean) => void {
-  let current = false;
-  return (isOn) => {
-    if (isOn !== current) v8.setFlagsFromString(`--${isOn ? "" : "no-"}${name}`);
-    current = isOn;
   };
 }
 
