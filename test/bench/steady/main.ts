@@ -3,7 +3,8 @@
  * etcd's Go client sends guarded updates of 2 KB, gets and lists to all members at random times, and
  * watches the keys. Each round starts a new cluster, so it includes the time in which code is cold.
  */
-import { readFileSync } from "node:fs";
+import { execFileSync } from "node:child_process";
+import { existsSync, readFileSync, statSync } from "node:fs";
 import { goProgram, runGo } from "../../suites/foreign/go-program.ts";
 import { freePorts } from "../../support/free-ports.ts";
 import { ProcessCluster } from "../../support/process-cluster.ts";
@@ -13,6 +14,7 @@ import { readOptions } from "./options.ts";
 import { tracePut } from "./trace.ts";
 
 const options = readOptions();
+const MEMBERS = 3;
 const PERCENTILES = {
   write: { median: 0.5, p99: 0.99, "p99.9": 0.999, slowest: 1 },
   "watch event": { median: 0.5 },
@@ -28,11 +30,17 @@ function withSlowFsync(kind: ServerKind): ServerKind {
 }
 
 async function newCluster(kind: ServerKind): Promise<ProcessCluster> {
-  const settings = { size: 3, secure: true, proxies: options.linkMs > 0, flags: ["--log-level", "warn"] };
+  const settings = { size: MEMBERS, secure: true, proxies: options.linkMs > 0, flags: ["--log-level", "warn"] };
   return new ProcessCluster({ ...settings, kind: withSlowFsync(kind), portBase: await freePorts(9) });
 }
 
-const writtenBytes = (pid: number): number => Number(/^write_bytes: (\d+)/m.exec(readFileSync(`/proc/${pid}/io`, "latin1"))?.[1]);
+/** Of the whole device. The kernel charges a process for a whole folio, even if it writes one block. */
+function writtenBytes(directory: string): number {
+  const { dev } = statSync(directory);
+  const file = `/sys/dev/block/${(dev >> 8) & 0xfff}:${(dev & 0xff) | ((dev >> 12) & 0xfff00)}/stat`;
+  execFileSync("sync");
+  return existsSync(file) ? 512 * Number(readFileSync(file, "latin1").trim().split(/\s+/)[6]) : Number.NaN;
+}
 
 async function measure(program: string, kind: ServerKind, rate: number): Promise<Record<string, number>> {
   await using cluster = await newCluster(kind);
@@ -45,9 +53,7 @@ async function measure(program: string, kind: ServerKind, rate: number): Promise
     for (const [at, member] of cluster.list.entries())
       cluster.partition([member], cluster.list.slice(at + 1), { kind: "open", delayMs: options.linkMs });
 
-  const perMember = (figure: (pid: number) => number): number =>
-    cluster.list.reduce((sum, { process }) => sum + figure(process?.pid ?? 0), 0) / cluster.list.length;
-  const before = { cpuMs: cluster.processorMs(), written: perMember(writtenBytes) };
+  const before = { written: writtenBytes(cluster.directory), cpuMs: cluster.processorMs() };
   load.send("start");
   const { code, lines } = await load.ended;
   if (code !== 0) throw new Error(`the load on ${kind.name} has failed`);
@@ -57,11 +63,12 @@ async function measure(program: string, kind: ServerKind, rate: number): Promise
   for (const [call, shares] of Object.entries(PERCENTILES))
     for (const [name, share] of Object.entries(shares))
       figures[`${call}, ${name}, ms`] = millis[call]?.[Math.ceil(share * millis[call].length) - 1] ?? Number.NaN;
+  const anonymousBytes = cluster.list.reduce((sum, { process }) => sum + residentBytes(process?.pid ?? 0, "RssAnon"), 0);
   return {
     ...figures,
     "CPU time of all members per write, ms": (cluster.processorMs() - before.cpuMs) / writes,
-    "anonymous memory of a member, MB": perMember((pid) => residentBytes(pid, "RssAnon")) / 1e6,
-    "a member's disk writes per write, KB": (perMember(writtenBytes) - before.written) / writes / 1e3,
+    "anonymous memory of a member, MB": anonymousBytes / MEMBERS / 1e6,
+    "a member's disk writes per write, KB": (writtenBytes(cluster.directory) - before.written) / MEMBERS / writes / 1e3,
   };
 }
 
