@@ -24,8 +24,8 @@ export const SEGMENT_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: "src/storage/backend/segments/merge.ts",
-        from: "readInSteps(span.segment, rowsOf(span))",
-        to: "readInSteps(span.segment, rowsOf({ ...span, deletions: span.segment.table.deletions() }))",
+        from: "readInSteps(span.segment, rowsOf(span), pacer)",
+        to: "readInSteps(span.segment, rowsOf({ ...span, deletions: span.segment.table.deletions() }), pacer)",
       },
     ],
   },
@@ -35,8 +35,8 @@ export const SEGMENT_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: "src/storage/backend/segments/merger.ts",
-        from: "await this.#merge(run, pause, { format, reserveBytes: FREE_BYTES_MIN });",
-        to: "await this.#convert(run, pause);",
+        from: "await this.#merge(run, pacer, { format, reserveBytes: FREE_BYTES_MIN });",
+        to: "await this.#convert(run, pacer);",
       },
     ],
   },

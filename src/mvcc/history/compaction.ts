@@ -45,9 +45,9 @@ export const COMPACT_ASKED_KEY = markKey("compact-asked");
 export const COMPACT_FINISHED_KEY = markKey("compact-finished");
 
 const MARK_BYTES = 12;
-/** Rows per read from the backend inside a slice. */
+/** Per read from the backend, which decompresses the rows without yielding. */
 const READ_ROWS = 512;
-const READ_BYTES = 1024 * 1024;
+const READ_BYTES = 64 * 1024;
 /** Per slice. Links accumulate with time, and a low limit for revisions would not keep up. */
 const LINKS_MAX = 1000;
 /**
@@ -105,10 +105,10 @@ export interface CompactorOptions {
 
 export class Compactor {
   /**
-   * The rows that the last slice removed, how long its final step blocked, and whether it did
-   * nothing because the compacted revision was not in the backend yet.
+   * The rows that the last slice removed and hashed, how long its final step blocked, and whether it
+   * did nothing because the compacted revision was not in the backend yet.
    */
-  readonly last = { rows: 0, pauseMs: 0, awaitsWrite: false };
+  readonly last = { rows: 0, hashedRows: 0, pauseMs: 0, awaitsWrite: false };
   readonly #options: CompactorOptions;
   readonly #jobs: Job[] = [];
   readonly #keys = new ByteArena();
@@ -154,6 +154,7 @@ export class Compactor {
     this.#running = true;
     job.hasBegun = true;
     this.last.rows = 0;
+    this.last.hashedRows = 0;
     this.last.pauseMs = 0;
     try {
       return await this.#slice(job, batch, rowsMax);
@@ -187,29 +188,26 @@ export class Compactor {
     const { hash, unhashed } = job;
     if (hash === undefined || unhashed === undefined) return;
     const slicer = new Slicer(this.#options);
-    const walk = walkChanges(rows, { gte: rowKey(unhashed.main, unhashed.sub), lt: rowKeyFrom(job.revision + 1) });
-    try {
-      for (let left = rowsMax; left > 0 && job.unhashed !== undefined;) {
-        const chunk = await walk.next(Math.min(left, READ_ROWS), READ_BYTES);
-        if (chunk.length === 0) job.unhashed = undefined;
-        for (const [key, value] of chunk) {
-          const main = mainOf(key);
-          const sub = subOf(key);
-          const tombstone = isTombstoneKey(key);
-          rows.reader.read(value, main, sub, tombstone);
-          // Hash all changes after the previous compaction, and older ones only if this one keeps
-          // them.
-          if (main > job.previous || index.isKept(rows.reader.keyString(value), main, sub, job.revision)) {
-            hash.add(main, sub, tombstone, value, CHECKSUM_BYTES);
-          }
-          unhashed.main = main;
-          unhashed.sub = sub + 1;
+    while (this.last.hashedRows < rowsMax && job.unhashed !== undefined) {
+      // An iterator that is used again reads ahead in large pieces.
+      const walk = walkChanges(rows, { gte: rowKey(unhashed.main, unhashed.sub), lt: rowKeyFrom(job.revision + 1) });
+      const chunk = await walk.next(Math.min(rowsMax - this.last.hashedRows, READ_ROWS), READ_BYTES).finally(() => walk.close());
+      if (chunk.length === 0) job.unhashed = undefined;
+      for (const [key, value] of chunk) {
+        const main = mainOf(key);
+        const sub = subOf(key);
+        const tombstone = isTombstoneKey(key);
+        rows.reader.read(value, main, sub, tombstone);
+        // Hash all changes after the previous compaction, and older ones only if this one keeps
+        // them.
+        if (main > job.previous || index.isKept(rows.reader.keyString(value), main, sub, job.revision)) {
+          hash.add(main, sub, tombstone, value, CHECKSUM_BYTES);
         }
-        left -= chunk.length;
-        if (slicer.due) await slicer.pause();
+        unhashed.main = main;
+        unhashed.sub = sub + 1;
       }
-    } finally {
-      await walk.close();
+      this.last.hashedRows += chunk.length;
+      if (slicer.due) await slicer.pause();
     }
   }
 

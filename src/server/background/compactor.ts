@@ -16,6 +16,8 @@ export interface CompactionRunnerOptions {
   readonly clock: Clock;
   readonly logger: Logger;
   state(): State;
+  /** For the merges that follow. See `staggerMsOf`. Default: 0. */
+  staggerMs?(): number;
   readonly batchRevisions: number;
   readonly sleepMs: number;
   onFatal(error: Error): void;
@@ -147,7 +149,7 @@ export class CompactionRunner {
         (done) => {
           if (this.#stopped) return;
           const now = clock.monotonicMs();
-          const { rows, pauseMs, awaitsWrite } = state.store.lastCompactionSlice;
+          const { rows, hashedRows, pauseMs, awaitsWrite } = state.store.lastCompactionSlice;
           this.#options.onTimed?.("compaction-slice", now - startMs);
           this.#options.onTimed?.("compaction-pause", pauseMs);
           this.#options.onRemoved?.(rows);
@@ -156,9 +158,10 @@ export class CompactionRunner {
           state.writer.touch();
           if (this.#paused) return;
           if (!done) {
+            const busyMs = hashedRows > 0 ? now - startMs : pauseMs;
             // Not after other slices: each batch adds links, which the next compaction must remove.
             if (awaitsWrite) this.#after(state.writer.flushed(), () => this.#sleep(0));
-            else this.#sleep(this.#throttle.pauseMs(pauseMs, rows, state.store.appended.rows));
+            else this.#sleep(this.#throttle.pauseMs(busyMs, rows + hashedRows, state.store.appended.rows));
             return;
           }
           this.#running = false;

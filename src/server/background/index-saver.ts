@@ -53,6 +53,8 @@ export interface IndexSaverOptions {
   readonly place: IndexPlace | undefined;
   readonly keysMin?: number | undefined;
   state(): State;
+  /** See `staggerMsOf`. Default: 0. */
+  staggerMs?(): number;
   /** A row is not as it was written. */
   onFatal(error: Error): void;
 }
@@ -94,7 +96,7 @@ export class IndexSaver {
   consider(): void {
     if (this.#saving !== undefined || this.#abort.signal.aborted || !this.#isDue(ROWS_PER_NEW_ROW, this.#keysMin)) return;
     if (this.#isDue(URGENT_ROWS_PER_NEW_ROW, this.#options.keysMin ?? URGENT_ROWS_MIN)) this.#begin();
-    else if (this.#waiting === undefined) this.#beginWhenQuiet(WAIT_MS_MAX);
+    else if (this.#waiting === undefined) this.#beginWhenQuiet(WAIT_MS_MAX + (this.#options.staggerMs?.() ?? 0));
   }
 
   #beginWhenQuiet(leftMs: number): void {

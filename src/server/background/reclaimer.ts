@@ -15,6 +15,8 @@ export interface ReclaimerOptions {
   readonly clock: Clock;
   readonly logger: Logger;
   state(): State;
+  /** See `staggerMsOf`. Default: 0. */
+  staggerMs?(): number;
   /** True while the member stops, or replaces its state. */
   isHalted(): boolean;
   /** A segment that is rewritten during a compaction would need it again. */
@@ -81,14 +83,14 @@ export class Reclaimer {
       this.#isStarting = false;
       if (this.#mayStart) this.start();
     });
-    const throttle = new UpkeepThrottle();
+    const throttle = new UpkeepThrottle(this.#options.staggerMs?.());
     const bytesBefore = unconvertedBytes(backend);
     if (bytesBefore > 0 && this.#conversion === "none") {
       this.#conversion = "running";
       logger.info({ "unconverted-bytes": bytesBefore }, "converting the store to format 3");
     }
     this.#running = backend
-      .reclaim((busyMs, bytes) => {
+      .reclaim((busyMs, { bytes }) => {
         const pauseMs = throttle.pauseMs(busyMs, bytes, store.appended.bytes);
         return pauseMs > 0 ? pause(clock, pauseMs, undefined) : undefined;
       }, this.#isStarting)

@@ -1,5 +1,6 @@
 import { expect, test } from "vitest";
-import { UpkeepThrottle } from "./upkeep-throttle.ts";
+import type { MemberId } from "../../base/ids.ts";
+import { staggerMsOf, UpkeepThrottle } from "./upkeep-throttle.ts";
 
 test("a step is followed by a pause only while writes arrive, and far more slowly than the steps", () => {
   const throttle = new UpkeepThrottle();
@@ -17,4 +18,11 @@ test("the pauses continue between the writes of a light load, and end after the 
 test("after a burst of writes, no step is followed by a pause until the steps have caught up", () => {
   const throttle = new UpkeepThrottle();
   expect([0, 250, 250, 250, 250].map((written) => throttle.pauseMs(2, 250, written))).toEqual([0, 0, 0, 0, 6]);
+});
+
+test("each member first takes the longest pauses for a time of its own, unless it falls behind", () => {
+  const voters = [7n, 3n, 5n] as MemberId[];
+  expect(voters.map((id) => staggerMsOf(id, voters))).toEqual([4000, 0, 2000]);
+  const throttle = new UpkeepThrottle(100);
+  expect([0, 1, 101, 102, 103].map((written) => throttle.pauseMs(2, 250, written))).toEqual([0, 50, 0, 50, 6]);
 });

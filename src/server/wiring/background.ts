@@ -15,6 +15,7 @@ import { LeaseKeeper } from "../background/lease-keeper.ts";
 import { QuorumClock } from "../background/quorum-clock.ts";
 import { RevisionAges } from "../background/revision-ages.ts";
 import { Scrubber } from "../background/scrubber.ts";
+import { staggerMsOf } from "../background/upkeep-throttle.ts";
 import { indexPlace, memberDirectory } from "../config/directories.ts";
 import { raftRequest } from "../consensus/raft-request.ts";
 import { realWallMs } from "../member/parts.ts";
@@ -33,10 +34,12 @@ export function createBackground(member: Earlier, assembled: Assembled): Backgro
     JSON.parse(utf8Text(await assembled().requests.core.requestPeer(id, "vitals", EMPTY_BYTES, deadline))) as Vitals;
   const quorumClock = createQuorumClock(member, vitalsOf);
   const leases = createLeaseKeeper(member, assembled, quorumClock);
+  const staggerMs = (): number => staggerMsOf(member.memberId, member.state.confState.voters);
   const index = new IndexSaver({
     clock,
     logger,
     place: indexPlace(config, deps),
+    staggerMs,
     keysMin: config.limits?.savedIndexKeysMin,
     state: () => member.state,
     onFatal: (error) => member.shutdown.onError(error),
@@ -60,6 +63,7 @@ export function createBackground(member: Earlier, assembled: Assembled): Backgro
     clock,
     logger,
     state: () => member.state,
+    staggerMs,
     batchRevisions: config.compactionBatchLimit,
     sleepMs: config.compactionSleepMs,
     onFatal: (error) => member.shutdown.onError(error),

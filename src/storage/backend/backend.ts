@@ -106,8 +106,14 @@ export interface BackendRange {
   readonly lt?: Uint8Array | undefined;
 }
 
-/** Called after each step of a merge, with its duration and size. It may return a pause. */
-export type MergeThrottle = (busyMs: number, bytes: number) => Promise<void> | undefined;
+export interface MergeStep {
+  /** A merge first samples its rows to choose their dictionaries. */
+  readonly kind: "plan" | "copy";
+  readonly bytes: number;
+}
+
+/** Called after each step of a merge, with its duration. It may return a pause. */
+export type MergeThrottle = (busyMs: number, step: MergeStep) => Promise<void> | undefined;
 
 /** The key is `bytes[from, to)`, and is valid only during the call. */
 export type RowVisitor = (bytes: Uint8Array, from: number, to: number, valueBytes: number) => void;

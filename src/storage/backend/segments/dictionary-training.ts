@@ -5,10 +5,10 @@
  * best chunks are taken first, and bytes that the dictionary already has are worth nothing. So each
  * kind of object enters once, and random fields do not enter. Zstandard's COVER works the same way.
  */
-import type { Steps } from "../../../base/async/steps.ts";
 import { concatBytes } from "../../../base/bytes/bytes.ts";
 import { NO_NUMBERS, withLength } from "./growing-arrays.ts";
 import { DICTIONARY_BYTES_MAX } from "./lz4.ts";
+import type { Work } from "./merge-pacer.ts";
 
 const CHUNK_BYTES = 256;
 /** A gram is a sequence of so many bytes. Its hash chooses one in GRAM_SPACING, a power of 2. */
@@ -18,23 +18,23 @@ const GRAM_SPACING = 4;
 const SCORE_MIN = CHUNK_BYTES / GRAM_SPACING / 2;
 /** Each pass takes the chunks that score at least this share of the best one. */
 const PASS_SHARE = 0.7;
-/** About a millisecond of work. */
-const STEP_BYTES = 128 << 10;
+/** A pass yields after so many chunks. It reads one gram for each GRAM_SPACING of their bytes. */
+const STEP_CHUNKS = 128;
 
 /** Empty if the samples have too little in common. There must be fewer than 65,536 samples. */
-export function* trainDictionary(samples: readonly Uint8Array[]): Steps<Uint8Array> {
+export function* trainDictionary(samples: readonly Uint8Array[]): Work<Uint8Array> {
   const chunks = new Chunks(samples.reduce((sum, { length }) => sum + length, 0));
-  let stepEnd = STEP_BYTES;
   for (const sample of samples) {
     chunks.addSample(sample);
-    if (chunks.sampledBytes < stepEnd) continue;
-    stepEnd = chunks.sampledBytes + STEP_BYTES;
-    yield;
+    yield sample.length;
   }
   for (let least = Number.POSITIVE_INFINITY, best = least; best >= SCORE_MIN && chunks.freeBytes >= CHUNK_BYTES;) {
-    best = chunks.takeFrom(least);
+    best = 0;
+    for (let first = 0; first < chunks.count; first += STEP_CHUNKS) {
+      best = Math.max(best, chunks.takeFrom(least, first));
+      yield (STEP_CHUNKS * CHUNK_BYTES) / GRAM_SPACING;
+    }
     least = Math.max(SCORE_MIN, best * PASS_SHARE);
-    yield;
   }
   return chunks.joinTaken();
 }
@@ -51,7 +51,6 @@ interface Chunk {
 
 /** The loops are methods, because V8 optimizes a generator that runs rarely too late. */
 class Chunks {
-  sampledBytes = 0;
   freeBytes = DICTIONARY_BYTES_MAX;
   readonly #all: Chunk[] = [];
   readonly #shift: number;
@@ -67,9 +66,12 @@ class Chunks {
     this.#lastSamples = new Uint16Array(this.#counts.length);
   }
 
+  get count(): number {
+    return this.#all.length;
+  }
+
   addSample(sample: Uint8Array): void {
     this.#samples += 1;
-    this.sampledBytes += sample.length;
     let to = this.#all.at(-1)?.to ?? 0;
     this.#grams = withLength(this.#grams, to + sample.length, Uint32Array);
     const view = new DataView(sample.buffer, sample.byteOffset, sample.length);
@@ -109,10 +111,10 @@ class Chunks {
     return to;
   }
 
-  /** Takes the chunks that score at least `least`. Returns the best score of the others. */
-  takeFrom(least: number): number {
+  /** Takes those of a step's chunks that score at least `least`. Returns the best score of the others. */
+  takeFrom(least: number, first: number): number {
     let best = 0;
-    for (const chunk of this.#all) {
+    for (const chunk of this.#all.slice(first, first + STEP_CHUNKS)) {
       if (chunk.isTaken || chunk.bytes.length > this.freeBytes) continue;
       if (chunk.score >= least) chunk.score = this.#scoreOf(chunk);
       if (chunk.score < least) best = Math.max(best, chunk.score);

@@ -8,14 +8,14 @@
  * Invariant: a dictionary is built only from rows that the merge copies into the same segment, even
  * if they are deleted meanwhile. A `defrag` then finds the deleted row, and rewrites the segment.
  */
-import { inSteps, type Steps } from "../../../base/async/steps.ts";
 import { copyBytes, EMPTY_BYTES } from "../../../base/bytes/bytes.ts";
 import { looksCompressible } from "../../../base/bytes/compressible.ts";
 import { COMPRESSED_ROW_BYTES_MIN, COMPRESSED_SHARE_MAX } from "./blocks.ts";
 import { bytesWithDictionary } from "./dictionary.ts";
 import { trainDictionary } from "./dictionary-training.ts";
 import { lz4 } from "./lz4.ts";
-import { type Pause, readInSteps, rowsOf, type Span } from "./span.ts";
+import type { MergePacer, Work } from "./merge-pacer.ts";
+import { readInSteps, rowsOf, type Span } from "./span.ts";
 
 /** The size of a window's samples. Large values get more, because there must be several. */
 const SAMPLED_BYTES = 512 << 10;
@@ -29,9 +29,9 @@ const NEW_SEGMENT_SHARE = 0.8;
 /** The entries of a row and of a block in a row table. A frame and the footer each have one. */
 const ROW_ENTRY_BYTES = 8;
 const BLOCK_ENTRY_BYTES = 16;
-/** About a millisecond of work. */
-const STEP_SAMPLES = 64;
-const STEP_BYTES = 128 << 10;
+/** Compressing a sample costs at least as much as so many bytes. */
+const SAMPLE_COST_BYTES = 2048;
+const STEP_ROWS = 1024;
 
 export interface PlannedSegment {
   readonly spans: Span[];
@@ -59,9 +59,11 @@ interface Sample {
 }
 
 /** Each segment gets about `windowBytes` of keys and values, or a multiple of that. */
-export async function planSegments(spans: readonly Span[], windowBytes: number, pause: Pause): Promise<PlannedSegment[]> {
+export async function planSegments(spans: readonly Span[], windowBytes: number, pacer: MergePacer): Promise<PlannedSegment[]> {
   const plan: PlannedSegment[] = [];
-  for (const window of await inSteps(cutWindows(spans, windowBytes), () => pause(0))) await addWindow(plan, window, pause);
+  for (const window of await pacer.run(cutWindows(spans, windowBytes))) {
+    await pacer.run(placeWindow(plan, window, await readSamples(window, pacer)));
+  }
   return plan;
 }
 
@@ -70,7 +72,7 @@ export function plannedBytes(plan: readonly PlannedSegment[]): number {
 }
 
 /** Each window has a row, and all have about the same size. */
-function* cutWindows(spans: readonly Span[], windowBytes: number): Steps<Window[]> {
+function* cutWindows(spans: readonly Span[], windowBytes: number): Work<Window[]> {
   const totalBytes = spans.reduce((sum, { segment }) => sum + segment.table.liveBytes, 0);
   const count = Math.max(1, Math.round(totalBytes / windowBytes));
   const windows: Window[] = [];
@@ -88,10 +90,10 @@ function* cutWindows(spans: readonly Span[], windowBytes: number): Steps<Window[
       }
       addRow(window, table.keys.lengthAt(row), table.valueBytes(row));
       rows += 1;
-      if (rows % 16_384 === 0) yield;
+      if (rows % STEP_ROWS === 0) yield STEP_ROWS * ROW_ENTRY_BYTES;
     }
     window?.spans.push({ ...span, from });
-    yield;
+    yield (rows % STEP_ROWS) * ROW_ENTRY_BYTES;
   }
   return windows;
 }
@@ -105,12 +107,7 @@ function addRow(window: Window, keyBytes: number, valueBytes: number): void {
   window.largeBytes += valueBytes;
 }
 
-async function addWindow(plan: PlannedSegment[], window: Window, pause: Pause): Promise<void> {
-  const samples = await readSamples(window, pause);
-  await inSteps(placeWindow(plan, window, samples), () => pause(0));
-}
-
-function* placeWindow(plan: PlannedSegment[], window: Window, samples: readonly Sample[]): Steps<void> {
+function* placeWindow(plan: PlannedSegment[], window: Window, samples: readonly Sample[]): Work<void> {
   const { spans, largeBytes, fixedBytes } = window;
   const trained = yield* trainDictionary(samples.map(({ bytes }) => bytes));
   const without = largeBytes * (yield* compressedShare(samples, EMPTY_BYTES));
@@ -126,7 +123,7 @@ function* placeWindow(plan: PlannedSegment[], window: Window, samples: readonly 
   }
 }
 
-async function readSamples({ spans, largeRows, largeBytes }: Window, pause: Pause): Promise<Sample[]> {
+async function readSamples({ spans, largeRows, largeBytes }: Window, pacer: MergePacer): Promise<Sample[]> {
   const share = Math.max(SAMPLED_BYTES / largeBytes, SAMPLES_MIN / largeRows);
   const samples: Sample[] = [];
   let seen = 0;
@@ -136,32 +133,28 @@ async function readSamples({ spans, largeRows, largeBytes }: Window, pause: Paus
     }
   };
   for (const span of largeRows === 0 ? [] : spans) {
-    for await (const rows of readInSteps(span.segment, chosen(span))) {
+    for await (const rows of readInSteps(span.segment, chosen(span), pacer)) {
       for (const [, value] of rows) {
         const from = (samples.length % Math.max(1, Math.floor(value.length / SAMPLE_BYTES_MAX))) * SAMPLE_BYTES_MAX;
         const bytes = looksCompressible(value) ? copyBytes(value.subarray(from, from + SAMPLE_BYTES_MAX)) : EMPTY_BYTES;
         samples.push({ bytes, valueBytes: value.length });
       }
-      await pause(0);
+      await pacer.pause({ kind: "plan", bytes: rows.reduce((sum, [, value]) => sum + value.length, 0) });
     }
   }
   return samples;
 }
 
 /** The share of the sampled values that remains. */
-function* compressedShare(samples: readonly Sample[], dictionary: Uint8Array): Steps<number> {
+function* compressedShare(samples: readonly Sample[], dictionary: Uint8Array): Work<number> {
   const target = new Uint8Array(SAMPLE_BYTES_MAX);
   let plainBytes = 0;
   let storedBytes = 0;
-  let stepBytes = 0;
   for (const { bytes, valueBytes } of samples) {
     const end = bytes.length === 0 ? -1 : lz4().compress(bytes, dictionary, target, 1, bytes.length * COMPRESSED_SHARE_MAX);
     plainBytes += valueBytes;
     storedBytes += end < 0 ? valueBytes : (valueBytes * end) / bytes.length;
-    stepBytes += Math.max(bytes.length, STEP_BYTES / STEP_SAMPLES);
-    if (stepBytes < STEP_BYTES) continue;
-    stepBytes = 0;
-    yield;
+    yield Math.max(bytes.length, SAMPLE_COST_BYTES);
   }
   return storedBytes / Math.max(1, plainBytes);
 }

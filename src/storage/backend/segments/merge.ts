@@ -12,9 +12,10 @@
  *    number of merges ({@link hasSpareFiles}).
  */
 import type { BackendOperation } from "../backend.ts";
+import { type MergePacer, STEP_BYTES_MIN } from "./merge-pacer.ts";
 import type { Segment } from "./segment.ts";
 import { addFrames, type SegmentWriter } from "./segment-writer.ts";
-import { type Pause, readInSteps, rowsOf, type Span, STEP_BYTES, STEP_ROWS } from "./span.ts";
+import { ROW_COST_BYTES, readInSteps, rowsOf, type Span } from "./span.ts";
 
 /** The share of a segment that must be needed for it to stay. */
 export const KEPT_SHARE = 0.5;
@@ -111,8 +112,8 @@ export function choosePair(sealed: readonly Segment[], segmentBytes: number): Se
   return pair;
 }
 
-/** Copies the rows, and seals the target. */
-export async function copyRows(spans: readonly Span[], target: SegmentWriter, pause: Pause): Promise<void> {
+/** Copies the rows, and seals the target. `check` runs after each step, and may throw. */
+export async function copyRows(spans: readonly Span[], target: SegmentWriter, pacer: MergePacer, check: () => Promise<void>): Promise<void> {
   let operations: BackendOperation[] = [];
   let bytes = 0;
   const flush = async (): Promise<void> => {
@@ -121,7 +122,7 @@ export async function copyRows(spans: readonly Span[], target: SegmentWriter, pa
     bytes = 0;
   };
   for (const span of spans) {
-    for await (const rows of readInSteps(span.segment, rowsOf(span))) {
+    for await (const rows of readInSteps(span.segment, rowsOf(span), pacer)) {
       let stepBytes = 0;
       for (const [key, value] of rows) {
         operations.push({ type: "put", key, value });
@@ -129,8 +130,9 @@ export async function copyRows(spans: readonly Span[], target: SegmentWriter, pa
       }
       bytes += stepBytes;
       // The values are views of blocks that may be mostly deleted, so few are held at a time.
-      if (bytes >= STEP_BYTES / 16 || operations.length >= STEP_ROWS / 16) await flush();
-      await pause(stepBytes);
+      if (Math.max(bytes, operations.length * ROW_COST_BYTES) >= STEP_BYTES_MIN) await flush();
+      await pacer.pause({ kind: "copy", bytes: stepBytes });
+      await check();
     }
   }
   if (operations.length > 0) await flush();

@@ -85,8 +85,8 @@ it("a conversion stops when the space for writes runs low, says what it needs, a
   await write(backend, (batch) => batch.put(Buffer.from("M"), Uint8Array.of(1)));
   const { faults } = machine.disk;
   const files = machine.disk.filesBelow(DIRECTORY);
-  await backend.reclaim?.((_busyMs, bytes) => {
-    if (bytes > 0) faults.freeBytes = RESERVE_BYTES;
+  await backend.reclaim?.((_busyMs, { kind }) => {
+    if (kind === "copy") faults.freeBytes = RESERVE_BYTES;
     return undefined;
   });
   expect(machine.disk.filesBelow(DIRECTORY)).toEqual(files);
@@ -196,4 +196,18 @@ it("a row that is deleted after it was sampled does not outlive a defragmentatio
   expect(await keepsSampledSecret(new Machine())).toBe(false);
   const faulty = await importFaulty<{ Machine: typeof Machine }>(["merge-skips-sampled-rows"], "test/support/segment-machine.ts");
   expect(await keepsSampledSecret(new faulty.Machine())).toBe(true);
+});
+
+it.for([
+  { isThrottled: true, leastBytes: 32 << 10 },
+  { isThrottled: false, leastBytes: 512 << 10 },
+])("the steps of a merge are small only while it is throttled: $isThrottled", async ({ isThrottled, leastBytes }) => {
+  const { backend } = await storeOf(2, objectBursts(seededRandom(1), 2, 1000));
+  const largest = { plan: 0, copy: 0 };
+  await backend.reclaim?.((_busyMs, { kind, bytes }) => {
+    largest[kind] = Math.max(largest[kind], bytes);
+    return isThrottled ? Promise.resolve() : undefined;
+  });
+  expect(largest.copy).toBeGreaterThanOrEqual(leastBytes);
+  expect(Math.max(largest.plan, largest.copy)).toBeLessThan(2 * leastBytes);
 });

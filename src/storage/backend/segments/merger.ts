@@ -17,10 +17,11 @@ import type { MergeThrottle, StoreFormat } from "../backend.ts";
 import { BackendSpaceError, DeletedFileError } from "../errors.ts";
 import { Examinations } from "./examinations.ts";
 import { choosePair, chooseRun, copyRows, hasSpareFiles, KEPT_SHARE, neededBytes, sparseShare, windowBytesOf } from "./merge.ts";
+import { MergePacer } from "./merge-pacer.ts";
 import { type PlannedSegment, plannedBytes, planSegments } from "./merge-plan.ts";
 import type { Segment, SegmentDirectory } from "./segment.ts";
 import type { SegmentWriter } from "./segment-writer.ts";
-import { deletedSince, type Pause, spanOf } from "./span.ts";
+import { deletedSince, spanOf } from "./span.ts";
 
 /** Disk space that every merge leaves to the WAL. */
 const FREE_BYTES_MIN = 4 << 20;
@@ -103,15 +104,15 @@ export class Merger {
     return this.#jobs.run(async () => {
       const store = this.#store;
       store.assertUsable();
-      const pause = this.#pauses(afterStep);
+      const pacer = this.#newPacer(afterStep);
       const before = store.sealed();
       const share = sparseShare(before);
-      await this.#mergeAll((segment) => neededBytes(segment) <= segment.sizeBytes * share, pause);
-      await this.#convertOne(pause);
-      if (!keepsDictionaries) await this.#improveDictionaries("some", pause);
+      await this.#mergeAll((segment) => neededBytes(segment) <= segment.sizeBytes * share, pacer);
+      await this.#convertOne(pacer);
+      if (!keepsDictionaries) await this.#improveDictionaries("some", pacer);
       // A store that only grows has no need to write its rows a second time.
       const after = new Set(store.sealed());
-      if (hasSealedEarly || before.some((segment) => !after.has(segment))) await this.#mergePairs(pause);
+      if (hasSealedEarly || before.some((segment) => !after.has(segment))) await this.#mergePairs(pacer);
     });
   }
 
@@ -119,14 +120,14 @@ export class Merger {
   erase(): Promise<void> {
     return this.#jobs.run(async () => {
       this.#store.assertUsable();
-      const pause = this.#pauses(undefined);
+      const pacer = this.#newPacer(undefined);
       const isDue = (segment: Segment): boolean =>
         segment.table.liveRows < segment.table.rows || segment.hasChanges || neededBytes(segment) <= segment.sizeBytes * KEPT_SHARE;
       // The merges that succeed may free the space for the others.
-      const skipped = new Set(await this.#mergeAll(isDue, pause));
-      for (const segment of this.#store.sealed().filter((one) => skipped.has(one))) await this.#shrink([segment], pause);
-      await this.#improveDictionaries("all", pause);
-      await this.#mergePairs(pause);
+      const skipped = new Set(await this.#mergeAll(isDue, pacer));
+      for (const segment of this.#store.sealed().filter((one) => skipped.has(one))) await this.#shrink([segment], pacer);
+      await this.#improveDictionaries("all", pacer);
+      await this.#mergePairs(pacer);
       await this.#store.removeUnusedFiles();
     });
   }
@@ -146,7 +147,7 @@ export class Merger {
    * Returns the segments that it had to skip. The number of merges is limited by the present
    * segments, so that it ends under any load.
    */
-  async #mergeAll(isDue: (segment: Segment) => boolean, pause: Pause): Promise<Segment[]> {
+  async #mergeAll(isDue: (segment: Segment) => boolean, pacer: MergePacer): Promise<Segment[]> {
     const store = this.#store;
     const left = new Set(store.sealed().filter(({ table }) => table.liveRows > 0));
     const skipped: Segment[] = [];
@@ -155,49 +156,49 @@ export class Merger {
     let run = store.sealed().filter((segment) => !left.has(segment));
     do {
       for (const segment of run) left.delete(segment);
-      if (run.length > 0 && !(await unlessPutOff(this.#shrink(run, pause)))) skipped.push(...run.filter(isDue));
+      if (run.length > 0 && !(await unlessPutOff(this.#shrink(run, pacer)))) skipped.push(...run.filter(isDue));
       const bytesMax = Math.min(store.segmentBytes(), ((await this.#freeBytes()) - FREE_BYTES_MIN) / 2);
       run = chooseRun(store.sealed(), isLeft, bytesMax);
     } while (run.length > 0);
     return skipped;
   }
 
-  async #mergePairs(pause: Pause): Promise<void> {
+  async #mergePairs(pacer: MergePacer): Promise<void> {
     const store = this.#store;
     for (let pairs = store.sealed().length; pairs > 0; pairs -= 1) {
       const pair = choosePair(store.sealed(), store.segmentBytes());
-      if (pair.length === 0 || !(await unlessPutOff(this.#shrink(pair, pause)))) return;
+      if (pair.length === 0 || !(await unlessPutOff(this.#shrink(pair, pacer)))) return;
     }
   }
 
   /** Converts the newest segment first, because its rows are read most. */
-  async #convertOne(pause: Pause): Promise<void> {
+  async #convertOne(pacer: MergePacer): Promise<void> {
     const segment = this.#store.unconverted().at(-1);
     const awaitedBytes = this.#awaited?.segment === segment ? this.#awaited?.bytes : undefined;
     if (awaitedBytes !== undefined && (await this.#freeBytes()) < awaitedBytes) return;
     this.#awaited = undefined;
     if (segment === undefined) return;
-    await unlessPutOff(this.#convert([segment], pause), (error) => {
+    await unlessPutOff(this.#convert([segment], pacer), (error) => {
       this.#awaited = { segment, bytes: error.neededBytes };
     });
   }
 
   /** @throws as `#merge` */
-  async #convert(run: readonly Segment[], pause: Pause): Promise<void> {
+  async #convert(run: readonly Segment[], pacer: MergePacer): Promise<void> {
     const { disk, directory } = this.#options;
-    await this.#merge(run, pause, { format: 3, reserveBytes: conversionReserve((await disk.totalBytes?.(directory)) ?? 0) });
+    await this.#merge(run, pacer, { format: 3, reserveBytes: conversionReserve((await disk.totalBytes?.(directory)) ?? 0) });
   }
 
   /** Rewrites a run without its garbage, and converts it if there is space. @throws as `#merge` */
-  async #shrink(run: readonly Segment[], pause: Pause): Promise<void> {
+  async #shrink(run: readonly Segment[], pacer: MergePacer): Promise<void> {
     const format = run.some(({ hasBrotli }) => hasBrotli) ? 2 : 3;
     const mayConvert = format === 2 && (await this.#freeBytes()) >= (this.#awaited?.bytes ?? 0);
-    if (mayConvert && (await unlessPutOff(this.#convert(run, pause)))) return;
-    await this.#merge(run, pause, { format, reserveBytes: FREE_BYTES_MIN });
+    if (mayConvert && (await unlessPutOff(this.#convert(run, pacer)))) return;
+    await this.#merge(run, pacer, { format, reserveBytes: FREE_BYTES_MIN });
   }
 
   /** The active segment samples its first rows, which need not resemble its later ones. */
-  async #improveDictionaries(which: "some" | "all", pause: Pause): Promise<void> {
+  async #improveDictionaries(which: "some" | "all", pacer: MergePacer): Promise<void> {
     const examinations = this.#examinations;
     const active = this.#store.active();
     if (active.table.liveBytes >= TYPICAL_BYTES_MIN) examinations.seeActive(shareOf(active));
@@ -209,16 +210,16 @@ export class Merger {
       if (segment.hasBrotli || share <= POOR_SHARE || bytesMax <= 0) continue;
       if ((await this.#freeBytes()) < WRITE_RESERVE_BYTES + bytesMax) return;
       const terms = { format: 3, reserveBytes: WRITE_RESERVE_BYTES, bytesMax } as const;
-      if (!(await unlessPutOff(this.#merge([segment], pause, terms)))) continue;
+      if (!(await unlessPutOff(this.#merge([segment], pacer, terms)))) continue;
       if (this.#store.sealed().includes(segment)) examinations.wasFutile(segment, share);
       else examinations.loadChanged();
     }
   }
 
   /** A failure to write the copies leaves the store usable. @throws BackendSpaceError, DeletedFileError */
-  async #merge(run: readonly Segment[], pause: Pause, { format, reserveBytes, bytesMax }: MergeTerms): Promise<void> {
+  async #merge(run: readonly Segment[], pacer: MergePacer, { format, reserveBytes, bytesMax }: MergeTerms): Promise<void> {
     const store = this.#store;
-    const plan = await this.#plan(run, format, pause);
+    const plan = await this.#plan(run, format, pacer);
     const bytes = plannedBytes(plan);
     if (bytesMax !== undefined && bytes > bytesMax) return;
     if (plan.length > 0) await this.requireSpace(bytes, reserveBytes);
@@ -231,8 +232,7 @@ export class Merger {
         const { table } = writer.segment;
         copies.push(writer.segment);
         this.#examinations.wasPlanned(writer.segment);
-        await copyRows(spans, writer, async (copiedBytes) => {
-          await pause(copiedBytes);
+        await copyRows(spans, writer, pacer, async () => {
           const freeBytes = await this.#freeBytes();
           const footerBytes = table.encodedBytes(table.blocks);
           if (freeBytes >= footerBytes + reserveBytes) return;
@@ -252,23 +252,18 @@ export class Merger {
     }
   }
 
-  async #plan(run: readonly Segment[], format: StoreFormat, pause: Pause): Promise<PlannedSegment[]> {
+  async #plan(run: readonly Segment[], format: StoreFormat, pacer: MergePacer): Promise<PlannedSegment[]> {
     const store = this.#store;
     const spans = run.filter(({ table }) => table.liveRows > 0).map(spanOf);
     if (spans.length === 0) return [];
     if (format === 2) return [{ spans, dictionary: undefined, bytes: run.reduce((sum, one) => sum + neededBytes(one), 0) }];
     const sealed = store.sealed();
-    return planSegments(spans, hasSpareFiles(sealed, store.segmentBytes()) ? windowBytesOf(sealed) : Number.POSITIVE_INFINITY, pause);
+    return planSegments(spans, hasSpareFiles(sealed, store.segmentBytes()) ? windowBytesOf(sealed) : Number.POSITIVE_INFINITY, pacer);
   }
 
-  #pauses(afterStep: MergeThrottle | undefined): Pause {
+  #newPacer(throttle: MergeThrottle | undefined): MergePacer {
     const { nowMs, yieldNow } = this.#options;
-    let startMs = nowMs();
-    return async (bytes) => {
-      await (afterStep?.(nowMs() - startMs, bytes) ?? yieldNow());
-      this.#store.assertUsable();
-      startMs = nowMs();
-    };
+    return new MergePacer({ nowMs, yieldNow, throttle, check: () => this.#store.assertUsable() });
   }
 
   async #freeBytes(): Promise<number> {

@@ -179,8 +179,8 @@ describe("a store of segments", () => {
     const machine = new Machine();
     const { backend, history } = await filled(machine, 1, 80);
     let resume: (() => void) | undefined;
-    const merging = backend.reclaim?.((_busyMs, bytes) => {
-      if (bytes === 0 || resume !== undefined) return undefined;
+    const merging = backend.reclaim?.((_busyMs, { kind }) => {
+      if (kind === "plan" || resume !== undefined) return undefined;
       return new Promise((resolve) => {
         resume = resolve;
       });

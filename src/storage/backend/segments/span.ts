@@ -1,13 +1,10 @@
 /** The rows that a merge copies: those that were not deleted when it began. */
 import type { BackendRow } from "../backend.ts";
+import type { MergePacer } from "./merge-pacer.ts";
 import type { Segment } from "./segment.ts";
 
-/** One read gets about so much. */
-export const STEP_BYTES: number = 512 << 10;
-export const STEP_ROWS = 2048;
-
-/** Runs between two steps of a merge, with the bytes that the last one copied. It may throw. */
-export type Pause = (bytes: number) => Promise<void>;
+/** A row costs as much as so many bytes, however small it is. */
+export const ROW_COST_BYTES = 256;
 
 /** The rows [from, to) of a segment, without those in `deletions`. */
 export interface Span {
@@ -42,14 +39,14 @@ export function* deletedSince(span: Span): Generator<Uint8Array, void, undefined
 }
 
 /** Reads these rows, which must ascend. The values are views of shared buffers. */
-export async function* readInSteps(segment: Segment, rows: Iterable<number>): AsyncGenerator<BackendRow[], void, undefined> {
+export async function* readInSteps(segment: Segment, rows: Iterable<number>, pacer: MergePacer): AsyncGenerator<BackendRow[], void, undefined> {
   const { table } = segment;
   let step: number[] = [];
   let bytes = 0;
   let blockEnd = 0;
   for (const row of rows) {
     if (row >= blockEnd) {
-      if (bytes >= STEP_BYTES || step.length >= STEP_ROWS) {
+      if (Math.max(bytes, step.length * ROW_COST_BYTES) >= pacer.stepBytes) {
         yield await segment.rowsAt(step);
         step = [];
         bytes = 0;
