@@ -1,7 +1,7 @@
 /**
  * The lease IDs with which a client requests a deadline lease, and those that hold a fixed deadline.
  * Every log, snapshot and backup keeps an ID, also when etcd or an earlier release handles them. The
- * layout is in docs/internals/formats.md.
+ * layout is in src/storage/formats.md.
  */
 
 /** From this TTL on, puts may share a deadline lease, and keep-alives do not extend it. */

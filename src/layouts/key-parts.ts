@@ -1,6 +1,6 @@
 /**
  * Encodes the parts of a key, so that keys sort by them. This is a stored format, which
- * docs/internals/formats.md specifies.
+ * src/layouts/formats.md specifies.
  */
 
 /** A slash alone would sort "a-b/x" before "a/x", because "-" is the lower character. */

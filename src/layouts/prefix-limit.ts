@@ -1,5 +1,5 @@
 /**
- * The stored form of a prefix's limit (docs/internals/formats.md). It consists of ordinary keys, so
+ * The stored form of a prefix's limit (src/layouts/formats.md). It consists of ordinary keys, so
  * every backup, snapshot and earlier release keeps it.
  */
 

@@ -1,6 +1,6 @@
 /**
  * An index of a collection, as all writers see it: a stored definition, and the keys that it gives
- * to a stored value. docs/internals/formats.md specifies both.
+ * to a stored value. src/layouts/formats.md specifies both.
  *
  * Invariants:
  * 1. A record's keys depend only on the definition and the stored value, never on a schema.

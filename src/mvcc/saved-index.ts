@@ -1,6 +1,6 @@
 /**
  * Serializes the index into blocks, so that opening a store need not read every row. The blocks are
- * in key order and use the layout of the tree's leaves (docs/internals/formats.md, "Saved index").
+ * in key order and use the layout of the tree's leaves (src/storage/formats.md, "Saved index").
  * The caller must ensure that they are read back intact and in order.
  *
  * A saved index outlives compactions. It may then list changes whose rows are gone, and those are

@@ -1,7 +1,7 @@
 /**
  * The multi-version store: every change of every key, at its revision. The index of all keys is in
  * memory. Key-values are rows in the backend, with a bounded cache in front (row layout:
- * docs/internals/formats.md, "MVCC rows").
+ * src/storage/formats.md, "MVCC rows").
  *
  * Writes are synchronous and come only from the applier, in log order. They return the response and
  * the watch events, and add rows to the applier's current batch. Those rows are served from memory

@@ -8,8 +8,12 @@ import { ROOT } from "../support/built.ts";
 const MANUAL = readdirSync(join(ROOT, "docs"), { recursive: true, encoding: "utf8" })
   .filter((path) => path.endsWith(".md"))
   .map((path) => `docs/${path}`);
+const BESIDE_CODE = readdirSync(join(ROOT, "src"), { recursive: true, encoding: "utf8" })
+  .filter((path) => path.endsWith(".md"))
+  .map((path) => `src/${path}`);
 const PAGES = [
   ...MANUAL,
+  ...BESIDE_CODE,
   "README.md",
   "CHANGELOG.md",
   "CONTRIBUTING.md",

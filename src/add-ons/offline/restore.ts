@@ -75,7 +75,7 @@ type Destination = Omit<RestoreOptions, "source">;
 
 export interface BackupInput {
   readonly source: BoltSource;
-  /** The value of the row `Ms/restored-from` (docs/internals/formats.md). */
+  /** The value of the row `Ms/restored-from` (src/storage/formats.md). */
   readonly restoredFrom?: string | undefined;
   /** The value of the row `Ms/generation`. */
   readonly generation?: string | undefined;

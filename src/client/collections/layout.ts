@@ -1,5 +1,5 @@
 /**
- * The keys of a collection, below `<name>/`. docs/internals/formats.md specifies them.
+ * The keys of a collection, below `<name>/`. src/layouts/formats.md specifies them.
  *
  *     records/<id>                       the record
  *     owned/<id>                         the keys below `index/` that belong to the record

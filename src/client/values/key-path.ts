@@ -1,6 +1,6 @@
 /**
  * Builds keys from parts, so that they sort by those parts. This is a stored format, which
- * docs/internals/formats.md specifies.
+ * src/layouts/formats.md specifies.
  */
 import { closed, complement, encodePart, oneMinus, STRING_END } from "../../layouts/key-parts.ts";
 import { InvalidUseError } from "../errors.ts";

@@ -1,5 +1,5 @@
 /**
- * Row keys (layout: docs/internals/formats.md, "MVCC rows"). Numbers are big-endian, so keys sort
+ * Row keys (layout: src/storage/formats.md, "MVCC rows"). Numbers are big-endian, so keys sort
  * in the order of the changes:
  *
  *     "k", main revision (8 bytes), sub revision (4 bytes), "t" for a deletion

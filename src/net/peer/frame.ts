@@ -1,5 +1,5 @@
 /**
- * Frames on a connection between members (docs/internals/peer-protocol.md, "Peer frames"):
+ * Frames on a connection between members (src/net/peer/protocol.md, "Peer frames"):
  *
  *     body length (4 bytes) | CRC-32 of the body (4 bytes) | body: kind (1 byte), content
  *

@@ -153,7 +153,7 @@ function fieldsOf(one: Message): object {
   return fields;
 }
 
-/** As docs/internals/peer-protocol.md lists them. */
+/** As src/net/peer/protocol.md lists them. */
 const MESSAGE_FIELDS: readonly (readonly string[])[] = [
   ["from", "to", "term", "pre", "lastIndex", "lastTerm", "commit", "commitTerm", "transfer"],
   ["from", "to", "term", "pre", "granted", "commit", "commitTerm"],

@@ -1,7 +1,7 @@
 /**
  * Raft messages and the other contents of peer frames as MessagePack records. The records' fields
  * and numbers are fixed by the protocol version and never negotiated inside the stream, so both
- * sides decode without state. Layout: docs/internals/peer-protocol.md, "Peer frames".
+ * sides decode without state. Layout: src/net/peer/protocol.md, "Peer frames".
  *
  * msgpackr encodes them. Decoding is our own, and checks every type and range (see pack-reader.ts),
  * so that a malformed message ends as a {@link PeerFrameError} and never reaches raft (failure

@@ -1,7 +1,7 @@
 /**
  * The steps that change what a data directory holds: a member's data, a quarantine, a restore or a
  * recovery. Starts, running members and add-ons take these steps, and write none of those files
- * themselves. docs/internals/startup.md lists the files.
+ * themselves. src/server/start/startup.md lists the files.
  *
  * Invariant: each step can be repeated after a crash at any point within it. It is durable when it
  * resolves, unless its comment says otherwise. `npm run sweep -- --starts` checks both. So a

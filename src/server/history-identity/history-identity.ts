@@ -1,6 +1,6 @@
 /**
  * The identity of a history, and the stamp in which a member states it to its peers. The
- * reasons: docs/internals/adr/0006-history-identity.md. Format: docs/internals/peer-protocol.md.
+ * reasons: docs/internals/adr/0006-history-identity.md. Format: src/net/peer/protocol.md.
  *
  * A history is identified by its origin, a digest of the state that the log starts from, and by its
  * first request: index, term and the random request id. The identity is settled once that request

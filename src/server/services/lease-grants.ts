@@ -15,7 +15,7 @@ type Grant<T> = (id: bigint, deadlineMs: number) => Promise<T>;
 const SPREAD_MS = 256n;
 
 /**
- * Calls `grant` for a request. The kinds of IDs are listed in docs/internals/formats.md.
+ * Calls `grant` for a request. The kinds of IDs are listed in src/storage/formats.md.
  * @throws reserved-lease-id, for an ID that holds a deadline, unless the cluster stores deadlines
  */
 export async function withLeaseTerms<T>(

@@ -1,7 +1,7 @@
 /**
  * Produces the stream for `Maintenance.Snapshot`: a bbolt database with etcd's buckets at one log
  * index, followed by its SHA-256. etcd's tools can verify and restore it. The file is generated
- * while it is sent and is never stored. See docs/internals/etcd-formats.md, "Backup".
+ * while it is sent and is never stored. See src/storage/etcd-compat/formats.md, "Backup".
  */
 import { abortError } from "../../api/rpc-errors.ts";
 import { addAbortListener, removeAbortListener } from "../../base/async/abort-listeners.ts";

@@ -1,6 +1,6 @@
 /**
  * The state snapshot that members stream to each other: all rows of the backend as of one applied
- * index. Layout (docs/internals/formats.md, "State snapshot"), all numbers big-endian:
+ * index. Layout (src/storage/formats.md, "State snapshot"), all numbers big-endian:
  *
  *   magic, then blocks: | 4 bytes: length of the body | 4 bytes: CRC-32 of the body | body: 1 byte
  * kind, content | one header block    format version, cluster id, position, conf state row blocks

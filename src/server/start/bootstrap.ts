@@ -1,6 +1,6 @@
 /**
  * Every start has four steps. `inspect` reads the markers, `openAndRepair` opens the data, `decide`
- * maps both to a plan, and `execute` carries the plan out. docs/internals/startup.md has the
+ * maps both to a plan, and `execute` carries the plan out. src/server/start/startup.md has the
  * decision as a table.
  */
 

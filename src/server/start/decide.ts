@@ -1,6 +1,6 @@
 /**
  * The startup decision: a pure function from the settings, the directory and the peers' responses
- * to a plan. docs/internals/startup.md has the same rules as a table.
+ * to a plan. src/server/start/startup.md has the same rules as a table.
  *
  * Invariants, which decide.test.ts checks for every combination of inputs:
  * - Only a directory without a member's data founds a cluster or joins by log.

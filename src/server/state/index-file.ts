@@ -1,6 +1,6 @@
 /**
  * Saves the key index to a file, so that startup reads it and the newest rows instead of all rows
- * (docs/internals/formats.md, "Saved index").
+ * (src/storage/formats.md, "Saved index").
  *
  * The file is only a cache. If it is missing, old, torn or from another store, startup just takes
  * longer. It names a batch by its link and is valid only for a store with that exact link. Rows

@@ -1,5 +1,5 @@
 /**
- * Keys of the server's own rows. The store's are in src/mvcc. Layout: docs/internals/formats.md.
+ * Keys of the server's own rows. The store's are in src/mvcc. Layout: src/storage/formats.md.
  */
 
 import { concatBytes, utf8Bytes } from "../../base/bytes/bytes.ts";

@@ -1,7 +1,7 @@
 /**
  * The first byte of a row's key selects its part of the state. The bytes are defined in one place
  * so that parts cannot collide and a snapshot can be read by ranges. For the rest of the layout,
- * see docs/internals/formats.md.
+ * see src/storage/formats.md.
  */
 import { readUint64, writeUint32, writeUint64 } from "../../base/bytes/big-endian.ts";
 import { utf8Bytes } from "../../base/bytes/bytes.ts";

@@ -1,6 +1,6 @@
 /**
  * Opens a store's directory on the real file system, in either of its layouts
- * (docs/internals/formats.md, "Backend").
+ * (src/storage/formats.md, "Backend").
  *
  * Format 1 is a LevelDB database. The later formats are segments in the subdirectory `format-2`. The
  * file CURRENT says which layout counts, so replacing it is the single step that switches between

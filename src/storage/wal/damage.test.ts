@@ -358,7 +358,7 @@ describe("BW21: records at the wrong place", () => {
   });
 });
 
-/** Assembles a record from docs/internals/wal-format.md alone. */
+/** Assembles a record from src/storage/wal/format.md alone. */
 function record(
   seed: number,
   fields: {
@@ -429,7 +429,7 @@ async function handmade(
 }
 
 describe("the format", () => {
-  test("a log assembled from docs/internals/wal-format.md opens", async () => {
+  test("a log assembled from src/storage/wal/format.md opens", async () => {
     const payload = Buffer.concat([
       item(1, Buffer.concat([u64(1, 3), Buffer.from("one")])),
       item(2, Buffer.concat([u64(2, 3), Buffer.from("two")])),

@@ -1,5 +1,5 @@
 /**
- * Encodes and decodes WAL records. docs/internals/wal-format.md documents the layout byte by byte,
+ * Encodes and decodes WAL records. src/storage/wal/format.md documents the layout byte by byte,
  * so update both together.
  *
  * A record is a 64-byte header, a payload, and 1 to 8 bytes of padding whose last byte is not zero.

@@ -4,7 +4,7 @@
  * Group commit: all appends that are queued during one fsync become one record, one write and one
  * fsync. There is no timer, so the group size follows the load. A group is atomic across a crash,
  * and no group is written until the previous fsync has returned. repair.ts relies on both
- * properties and explains which corruption is detected. docs/internals/wal-format.md describes the
+ * properties and explains which corruption is detected. src/storage/wal/format.md describes the
  * layout.
  *
  * A segment has its full size and reads as zeros before it gets its final name. The next segment is

@@ -59,7 +59,7 @@ export interface DamageCount {
   /** Came up, or was read, with everything. */
   readonly whole: number;
   /**
-   * Came up without the newest operations, where docs/internals/wal-format.md says that nothing
+   * Came up without the newest operations, where src/storage/wal/format.md says that nothing
    * could tell.
    */
   readonly hidden: number;

@@ -68,7 +68,7 @@ function showCrashes(what: string, report: SweepReport): void {
 function showDamage(what: string, report: DamageReport): void {
   console.log(`${what}:`);
   for (const { what: kind, images, refused, whole, hidden } of report.kinds) {
-    const unseen = hidden === 0 ? "" : `, ${hidden} hid the newest group as docs/internals/wal-format.md says`;
+    const unseen = hidden === 0 ? "" : `, ${hidden} hid the newest group as src/storage/wal/format.md says`;
     console.log(
       `  ${kind}: ${images} images, ${refused} refused, ${whole} had everything${unseen}, ${images - refused - whole - hidden} wrong`,
     );

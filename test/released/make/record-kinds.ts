@@ -1,6 +1,6 @@
 /**
  * Whether the logs of the samples hold every kind of record, item and request: read from the bytes
- * as docs/internals/wal-format.md describes them.
+ * as src/storage/wal/format.md describes them.
  */
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";

@@ -1,5 +1,5 @@
 /**
- * The names of an archive's objects (docs/internals/formats.md, "Continuous backup"). They hold the
+ * The names of an archive's objects (src/storage/formats.md, "Continuous backup"). They hold the
  * whole structure of a timeline, so that a listing is enough to plan a restore.
  */
 import { createHash } from "node:crypto";

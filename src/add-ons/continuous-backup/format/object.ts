@@ -1,5 +1,5 @@
 /**
- * Encodes and decodes one object of an archive (docs/internals/formats.md, "Continuous backup"):
+ * Encodes and decodes one object of an archive (src/storage/formats.md, "Continuous backup"):
  * a header, compressed blocks that may be encrypted, and a SHA-256 of everything before it.
  */
 

@@ -1,5 +1,5 @@
 /**
- * The records in an object's blocks (docs/internals/formats.md, "Continuous backup"). Their keys
+ * The records in an object's blocks (src/storage/formats.md, "Continuous backup"). Their keys
  * and values are rows of the store.
  */
 

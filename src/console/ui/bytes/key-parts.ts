@@ -1,5 +1,5 @@
 /**
- * Reads the keys that the client's `keyPath` builds (see docs/internals/formats.md). Unlike its
+ * Reads the keys that the client's `keyPath` builds (see src/layouts/formats.md). Unlike its
  * `parse`, this also accepts a folder and a key under a namespace.
  */
 import { type ByteText, shown } from "./byte-text.ts";

@@ -1,5 +1,5 @@
 /**
- * The HTTP endpoints that etcd members call (docs/internals/peer-protocol.md, "Peers that run
+ * The HTTP endpoints that etcd members call (src/net/peer/protocol.md, "Peers that run
  * etcd"). The checks, their order and their texts are etcd's, with one exception: 403 and 410 make
  * an etcd member shut down permanently, so only removed members receive them.
  */

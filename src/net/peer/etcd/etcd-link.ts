@@ -1,5 +1,5 @@
 /**
- * The link to a member that runs etcd (docs/internals/peer-protocol.md, "Peers that run etcd"). In
+ * The link to a member that runs etcd (src/net/peer/protocol.md, "Peers that run etcd"). In
  * etcd's protocol the receiver dials. This member dials two streams to receive, and sends on two
  * streams that the peer dials. Until those exist, it sends messages by POST.
  */

@@ -1,6 +1,6 @@
 /**
  * A frame is one append to a segment: a header, a table of its rows, the batch's other changes,
- * and the rows' values in blocks (docs/internals/formats.md, "Segments"). A large batch takes
+ * and the rows' values in blocks (src/storage/formats.md, "Segments"). A large batch takes
  * several frames, and counts only if its last frame is there.
  */
 import { readUint32, writeUint32 } from "../../../base/bytes/big-endian.ts";

@@ -1,5 +1,5 @@
 /**
- * The LZ4 block format, with a dictionary (docs/internals/formats.md, "Segments").
+ * The LZ4 block format, with a dictionary (src/storage/formats.md, "Segments").
  *
  * A value is cut into pieces, so that the dictionary and one piece fit into LZ4's window. All work
  * therefore happens in two fixed buffers, whatever the input claims.

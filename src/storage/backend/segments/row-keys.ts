@@ -13,7 +13,7 @@ import type { RowVisitor } from "../backend.ts";
 import { RowSpace } from "../row-spaces.ts";
 import { NO_NUMBERS, trimmed, withLength } from "./growing-arrays.ts";
 
-/** Where a row key has its sub revision (docs/internals/formats.md, "MVCC rows"). */
+/** Where a row key has its sub revision (src/storage/formats.md, "MVCC rows"). */
 const SUB_FROM = 9;
 const SUB_TO = 13;
 /** The fields of a run: the row and the index of its stored key, and the rows implied after it. */

@@ -2,7 +2,7 @@
  * The rows of one segment, without their values: each row's key, length and block, and whether it
  * has been deleted. Keys ascend. Everything is in typed arrays, outside the JavaScript heap, at
  * 5 bytes per row besides its key (`row-keys.ts`). The table is stored in a segment's frames and at
- * its end (docs/internals/formats.md, "Segments").
+ * its end (src/storage/formats.md, "Segments").
  */
 import { assert } from "../../../base/assert.ts";
 import { concatBytes, EMPTY_BYTES } from "../../../base/bytes/bytes.ts";
