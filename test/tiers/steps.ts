@@ -1,4 +1,4 @@
-/** The steps of `.ci/run`, in their order. docs/internals/testing.md says how the time is divided. */
+/** The steps of `.ci/run`, in their order. test/suites.md says how the time is divided. */
 import type { Program } from "./programs.ts";
 
 export interface Step {

@@ -1,5 +1,5 @@
 /**
- * The newest release's tests that this build need not pass. docs/internals/compatibility.md lists
+ * The newest release's tests that this build need not pass. test/suites.md lists
  * the acceptable reasons.
  */
 import type { Exception } from "./verdict.ts";

@@ -1,6 +1,6 @@
 /**
  * `npm run suite -- compatibility [--short] [--build CHECKOUT] [--only PATTERN]`.
- * docs/internals/compatibility.md describes it.
+ * test/suites.md describes it.
  */
 import { mkdirSync, mkdtempSync, rmSync } from "node:fs";
 import { join, resolve } from "node:path";

@@ -1,4 +1,4 @@
-/** The rule that chooses a release's tests. docs/internals/compatibility.md states it in words. */
+/** The rule that chooses a release's tests. test/suites.md states it in words. */
 import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { join, posix } from "node:path";
 
