@@ -28,7 +28,7 @@ const { args, options, isolated, nodeOptions } = chooseProgram("suite", {
     args: typescript("test/suites/examples/disasters/main.ts"),
   },
   defaults: {
-    about: "runs the README's program and a default client through compactions, a deploy and a lost disk",
+    about: "runs the production program and a default client through compactions, a deploy and a lost disk",
     args: typescript("test/suites/defaults/main.ts"),
   },
   compatibility: {

@@ -1,4 +1,4 @@
-/** Runs the README's program and the tour's commands as they are printed. */
+/** Runs the README's program, the production program and the tour's commands as they are printed. */
 import { spawn, spawnSync } from "node:child_process";
 import { randomBytes } from "node:crypto";
 import { once } from "node:events";
@@ -16,6 +16,7 @@ import { eventually } from "../support/waiting.ts";
 
 const ROOT = fileURLToPath(new URL("../..", import.meta.url));
 const readme = readFileSync(new URL("../../README.md", import.meta.url), "utf8");
+const guide = readFileSync(new URL("../../docs/guides/embedded-cluster.md", import.meta.url), "utf8");
 const page = readFileSync(new URL("../../docs/guides/curl-tour.md", import.meta.url), "utf8");
 
 async function newBackupIn(project: string): Promise<string> {
@@ -95,17 +96,25 @@ describe("the tour", () => {
   });
 });
 
-describe("the README's embedding example", { timeout: 120_000 }, () => {
-  /** A project outside the checkout, with the example as `app.mjs`. */
-  function createProject(): string {
-    const project = mkdtempSync(join(tmpdir(), "holdfast-readme-"));
-    onTestFinished(() => rmSync(project, { recursive: true, force: true }));
-    mkdirSync(join(project, "node_modules"));
-    symlinkSync(ROOT, join(project, "node_modules/holdfast"), "junction");
-    writeFileSync(join(project, "app.mjs"), /```js\n([\s\S]*?)```/.exec(readme)?.[1] ?? "");
-    return project;
-  }
+/** A project outside the checkout, with the document's first `js` block as `app.mjs`. */
+function createProject(document = guide): string {
+  const project = mkdtempSync(join(tmpdir(), "holdfast-readme-"));
+  onTestFinished(() => rmSync(project, { recursive: true, force: true }));
+  mkdirSync(join(project, "node_modules"));
+  symlinkSync(ROOT, join(project, "node_modules/holdfast"), "junction");
+  writeFileSync(join(project, "app.mjs"), /```js\n([\s\S]*?)```/.exec(document)?.[1] ?? "");
+  return project;
+}
 
+it("the README's program prints what its comments say, also on its earlier data", { timeout: 120_000 }, () => {
+  const options = { cwd: createProject(readme), env: {}, encoding: "utf8", timeout: 60_000 } as const;
+  const stdout = [...readme.matchAll(/console\.log\(.* \/\/ (.*\n)/g)].map(([, line]) => line).join("");
+  expect(stdout).toBe("hello\ngoodbye\n");
+  for (let run = 0; run < 2; run += 1)
+    expect(spawnSync(process.execPath, ["app.mjs"], options)).toMatchObject({ status: 0, stdout, stderr: "" });
+});
+
+describe("the production program", { timeout: 120_000 }, () => {
   /** Runs the program during `use`, and expects a clean exit on SIGTERM. */
   async function withProgram<Result>(
     cwd: string,
@@ -196,7 +205,7 @@ describe("the README's embedding example", { timeout: 120_000 }, () => {
   });
 
   it("serves the console in production only with its password", async () => {
-    const path = /`http:\/\/localhost:8080(\S+)`.*console/.exec(readme)?.[1];
+    const path = /`http:\/\/localhost:8080(\S+)`.*console/.exec(guide)?.[1];
     const open = async (env: NodeJS.ProcessEnv, headers = {}): Promise<string> => {
       const project = createProject();
       // Without `dns`, the replica does not wait for others.

@@ -1,11 +1,11 @@
-/** Extracts the README's embedding program, and adds the workload to it. */
+/** Extracts the guide's production program, and adds the workload to it. */
 import assert from "node:assert/strict";
 import { parseSync } from "oxc-parser";
 
 /** Only adds lines: the workload starts after `joinCluster`, and closes before the member does. */
-export function programWithWorkload(readme: string): string {
-  const blocks = [...readme.matchAll(/^```(?:js|mjs|javascript)\n(.*?)^```$/gms)].map(([, block = ""]) => block);
-  const program = blocks.find((block) => block.includes("joinCluster(")) ?? assert.fail("no program in the README calls joinCluster");
+export function programWithWorkload(guide: string): string {
+  const blocks = [...guide.matchAll(/^```(?:js|mjs|javascript)\n(.*?)^```$/gms)].map(([, block = ""]) => block);
+  const program = blocks.find((block) => block.includes("joinCluster(")) ?? assert.fail("no program in the guide calls joinCluster");
   const joining = /^(?:const|let) (\w+) = await joinCluster\(/m.exec(program) ?? assert.fail("the program has no variable for its member");
   const [, member] = joining;
   const { body } = parseSync("app.mjs", program).program;

@@ -6,7 +6,7 @@ import { WATCHED } from "./data.ts";
 import { CALL_KINDS, type CallKind, Journal, withOutcome } from "./journal.ts";
 import { until } from "./until.ts";
 
-/** The README asks for a minute. */
+/** The guide asks for a minute. */
 const STOP_MS = 60_000;
 const CALLS_MIN = 10;
 

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { build, type Plugin } from "esbuild";
 import { ROOT } from "../../support/built.ts";
-import { programWithWorkload } from "./readme-program.ts";
+import { programWithWorkload } from "./guide-program.ts";
 
 const NETWORK_CLIENT = `import { createClient } from "holdfast/client";
 import { startWorkload } from "./workload.mjs";
@@ -30,7 +30,8 @@ const IMPORT_PACKAGE: Plugin = {
 export async function writeProject(directory: string): Promise<void> {
   mkdirSync(join(directory, "node_modules"));
   symlinkSync(ROOT, join(directory, "node_modules/holdfast"));
-  writeFileSync(join(directory, "app.mjs"), programWithWorkload(readFileSync(join(ROOT, "README.md"), "utf8")));
+  const guide = readFileSync(join(ROOT, "docs/guides/embedded-cluster.md"), "utf8");
+  writeFileSync(join(directory, "app.mjs"), programWithWorkload(guide));
   writeFileSync(join(directory, "client.mjs"), NETWORK_CLIENT);
   await build({
     entryPoints: [fileURLToPath(new URL("workload.ts", import.meta.url))],

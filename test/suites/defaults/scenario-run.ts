@@ -55,7 +55,7 @@ async function step(name: string, fault?: () => Promise<void>): Promise<void> {
   const results: string[] = [];
   for (const check of [checkWatches, checkJobs, checkCounter, checkCollection, checkReplicas]) results.push(await check(service));
   results.push(await checkLimit(service, keysMax));
-  await until("the README's cron job has run again", async () => (await report()) !== earlierReport);
+  await until("the guide's cron job has run again", async () => (await report()) !== earlierReport);
   note(`${name}: ${results.join(", ")}`);
 }
 

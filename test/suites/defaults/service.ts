@@ -1,5 +1,5 @@
 /**
- * Runs the README's program and the network client. The program takes no address, so each replica
+ * Runs the guide's program and the network client. The program takes no address, so each replica
  * needs a machine of its own. It also takes none of the flags of `ProcessCluster`.
  */
 
@@ -63,7 +63,7 @@ export class Service {
     return participant;
   }
 
-  /** Resolves when the README's readiness probe succeeds. The replica has a new address. */
+  /** Resolves when the guide's readiness probe succeeds. The replica has a new address. */
   async start(at: number, name = `app-${at}`): Promise<Replica> {
     const { command, url } = await this.#machines.boot(at);
     const cwd = this.#diskOf(at);
