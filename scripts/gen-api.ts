@@ -1,6 +1,11 @@
 /**
  * Generates src/api/gen/*.ts from proto/*.proto. Run it after every change there: `npm run gen`.
  * `--check` writes nothing and fails if the committed files differ from what would be written.
+ *
+ * Limits:
+ * - Messages may nest 1,000 levels deep, which is more than etcd's default operation limit allows.
+ * - The generator supports only what the API uses, and rejects anything else.
+ * - Decoded bytes are views of the input buffer. Code that keeps them longer must copy them.
  */
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";

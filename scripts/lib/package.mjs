@@ -1,6 +1,11 @@
 /**
- * Turns the compiler's output into the package. "Module loading" in docs/internals/architecture.md
- * describes its parts and their reasons.
+ * Turns the compiler's output into the package.
+ *
+ * It bundles the member and the commands, because they start much more slowly from separate files.
+ * `src/base/system/source-stack.ts` applies their source maps to errors. fastify, the AWS SDK and
+ * age are loaded on first use. `tracing-hints.mjs` shows file tracers what is loaded by a computed
+ * name. `declarations.mjs` publishes only the types that the entry points reach, without those that
+ * are tagged as internal.
  */
 import { cpSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { createRequire } from "node:module";

@@ -24,6 +24,16 @@
  *    exist.
  * 3. Add a waiting process as a learner, or remove a dead learner that is in its way.
  * 4. Transfer leadership to a voter with a higher priority.
+ *
+ * Limits:
+ * - A dead voter might have returned. If the standby fails between the two steps, the two remaining
+ *   voters must wait for a standby, and the returning voter first waits for the failed one's
+ *   removal.
+ * - Leader changes that are more frequent than the threshold delay a replacement.
+ * - A member that responds but never finishes healing is not replaced.
+ * - A voter that only the leader cannot reach is replaced.
+ * - A member whose history is unknown, as in a cluster that etcd founded, is admitted on the other
+ *   checks alone. Its former data is never deleted.
  */
 import type { MemberId } from "../../base/ids.ts";
 import { formatDurationMs } from "../../base/text/go-duration.ts";

@@ -2,12 +2,25 @@
  * Reusable buffers for bytes in transit. New ones would be allocated outside the V8 heap, and every
  * 64 MB of those cause a full garbage collection.
  *
- * Invariants (docs/internals/storage.md, "Buffers", lists the owners):
+ * Invariants:
  * 1. A buffer has one owner from `take` until `release`. No view of it is used afterwards.
  * 2. Releasing is optional. An owner that cannot prove 1, as after an error, leaves its buffer to
  *    the garbage collector.
  * 3. A released buffer is poisoned immediately. Tests and the simulator overwrite every byte, so a
  *    breach of 1 fails the first test that reaches it. Production skips most of a long buffer.
+ *
+ * A write allocates only the two copies of its value that outlive the call: the log entry and the
+ * row. Watchers and readers share the row. A program in the member's process never gets a pooled
+ * buffer.
+ *
+ * The owners, and when they release:
+ * - Bytes from a socket: the connection, once its frames are parsed.
+ * - A gRPC put or transaction: the call, once its successful response is encoded.
+ * - A gRPC response that must wait: the stream, once it is copied for the socket.
+ * - Large HTTP/2 frames: the connection, once the socket has written them.
+ * - An encoded list: the response, once it is sent.
+ * - A frame for a peer or a segment: its writer, once the write has completed.
+ * - Rows and pages of a backup: the backup, when it reads the next ones.
  */
 import { allocateBytes } from "./bytes.ts";
 

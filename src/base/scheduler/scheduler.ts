@@ -12,6 +12,15 @@
  *
  * A slice usually continues in promise callbacks. Node runs those between two deferred functions,
  * so each slice has a pair of them: one starts it, and the next measures it.
+ *
+ * A slice of long work takes 2 ms on a busy event loop, and 0.25 ms on an idle one, where a write
+ * would wait for several.
+ *
+ * A scan's gate depends on its keys and its bytes, which are estimated from its first 16
+ * key-values. For its next piece it gets a place even in a full gate, so begun responses finish
+ * first. While the iteration has time, a read from the caches passes no gate if it has up to 64
+ * KiB, or 256 KiB on the encoded path. A watcher that catches up uses the background slices, and
+ * its reads are only made smaller while writes arrive.
  */
 import { type LightSignal, signalOf } from "../async/abort-listeners.ts";
 import { type CancelSignal, SLICE_MS, Slicer } from "../async/slicer.ts";

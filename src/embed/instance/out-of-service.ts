@@ -1,6 +1,19 @@
 /**
  * Decides whether a member sends its gRPC clients to the other members.
- * docs/internals/architecture.md lists the states, under "Members that cannot serve".
+ *
+ * Where etcd exits, a member keeps its ports open. It must then keep gRPC clients away, because
+ * they send calls to every connected endpoint and do not retry a write.
+ * - While it starts, restores or waits to join, new connections wait until it is ready.
+ * - While it is out of service, open connections get GOAWAY, and new ones are held and then closed.
+ * - While it stops, open connections get GOAWAY, and new ones are refused.
+ * - Without a leader, as a learner and under an alarm, it serves all connections.
+ *
+ * A member is out of service while it heals, rejoins, is superseded, checks for a successor or is
+ * paused for lack of its failover lease. So is one that has failed or restarts in process, unless
+ * it is the only member: its clients have no other, and get the reason instead.
+ *
+ * A held connection gets no SETTINGS frame, so a gRPC library does not use it
+ * (`transports/grpc/http2/held-connection.ts`). It is served if the outage ends within a second.
  */
 import type { EtcdError } from "../../base/errors.ts";
 import { RejoiningError, type Server } from "../../server/index.ts";

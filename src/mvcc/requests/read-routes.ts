@@ -1,6 +1,5 @@
 /**
- * The store's ranges and read-only transactions. docs/internals/architecture.md ("Reads") lists the
- * routes.
+ * The store's ranges and read-only transactions. A range takes one of five routes.
  *
  * Each read sees one fixed revision. The index keeps history until it is compacted, and a compaction
  * waits for the reads that still need it. A response's header has only `revision`: the current one
@@ -11,6 +10,18 @@
  * compute the response's length from the index and the row tables.
  * `server/services/range-transfer.ts` reads a cursor's next piece when the client has taken the
  * last.
+ *
+ * The first three routes are synchronous. The factor is the CPU time without the route, for one
+ * call with cached values and without the transport.
+ * - Get (`range.ts`, factor 4): one key.
+ * - Small encoded list (`range-cursor.ts`, factor 5): as the cursor, up to 1,024 current keys and
+ *   256 KiB.
+ * - Small list (`range.ts`, factor 2): up to 1,000 keys as objects, or a count.
+ * - Cursor (`range-cursor.ts`, factor 3 to 11): an unfiltered list in ascending key order, as
+ *   protobuf.
+ * - General (`range.ts`): any range, as objects and in slices.
+ *
+ * The encoded routes copy the stored key-values into a reused buffer, and verify them there.
  */
 import type { RangeRequest, RangeResponse, TxnRequest, TxnResponse } from "../../api/index.ts";
 import type { Slicer } from "../../base/async/slicer.ts";

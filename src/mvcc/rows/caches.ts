@@ -1,4 +1,9 @@
-/** The store's two caches as the rest of the member sees them: their memory and their statistics. */
+/**
+ * The store's two caches as the rest of the member sees them: their memory and their statistics.
+ *
+ * A value is in at most one of the two caches. The range cache keeps current values in slabs,
+ * without an object for each. Values that are too large for a slab go to the value cache.
+ */
 import { KEPT_SECONDS, type RangeCache } from "./range-cache.ts";
 import type { ValueCache } from "./value-cache.ts";
 

@@ -6,6 +6,19 @@
  * Invariant: an expiry takes effect only in the term of the leader that proposed it, so the next
  * leader applies it before it starts to count, or never. It therefore needs no confirmation by a
  * quorum.
+ *
+ * Limits:
+ * - A keep-alive that must clear a checkpoint waits for the leader's disk.
+ * - A checkpointed lease has only its remaining TTL after an outage. etcd without the
+ *   `LeaseCheckpoint` gate obeys the checkpoints in a backup, but never clears them.
+ * - If no quorum reports its time within two election timeouts, a grant uses the member's own
+ *   clock.
+ * - For a write, the ADR's rule 9 covers only the leases that the receiving member has applied. It
+ *   does not apply under a CORRUPT alarm, or on a member whose clock is behind.
+ * - A member with a hung disk rejects auth tokens and leases that are newer than its state.
+ * - A frozen file system can still block the event loop. The followers then elect a leader.
+ *
+ * TimeToLive with keys waits for all committed entries, because any of them can attach a key.
  */
 
 import * as api from "../../api/index.ts";

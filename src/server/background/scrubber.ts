@@ -1,6 +1,19 @@
 /**
  * Reads the whole store in the background, at a bounded rate, so that damage is found before a
  * client needs the data (docs/internals/adr/0008-store-integrity.md).
+ *
+ * Limits of the store's checks:
+ * - Unless the other voters are a quorum with data, a member restarts whenever it reads a bad
+ *   sector.
+ * - Damage to old values stays unnoticed until a read or the scrub reaches it.
+ * - The scrub reads through the page cache. It sees damage on the disk once the page is evicted.
+ * - The write-ahead log, the active segment's frame headers, and LevelDB's log and manifest are
+ *   read and verified only by a start.
+ * - LevelDB can still abort the process if a table of the catalog changes between its check and its
+ *   use. No response is wrong, and the next start finds the damage.
+ * - A store of format 1 gets its digests with the first write. Damage that LevelDB copied into good
+ *   tables before then cannot be seen, unless it altered a row.
+ * - Checksums and digests have 31 or 32 bits. They do not protect against deliberate changes.
  */
 
 import { pauseUnlessAborted } from "../../base/async/waiting.ts";

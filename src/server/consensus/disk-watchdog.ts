@@ -12,6 +12,10 @@
  *   while too many entries or bytes are unapplied.
  * - Writes that were forwarded during a transfer time out if it fails, or if the cluster has or had
  *   etcd members.
+ *
+ * A member lags when its WAL or store has taken about three times as long as a quorum of the
+ * others, for about an election timeout (`disk-lag.ts`, `read-comparison.ts`). Readiness also fails
+ * when no WAL write has completed for two election timeouts, or one read of the store takes five.
  */
 import * as api from "../../api/index.ts";
 import { EMPTY_BYTES } from "../../base/bytes/bytes.ts";

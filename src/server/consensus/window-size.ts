@@ -5,6 +5,12 @@
  * Under a lasting load the window is never empty. So beside a quiet client it regularly drains, and
  * a few writes pass one at a time, as in TCP BBR's ProbeRTT. Times from a full window would not do,
  * not even those of fsyncs: they include the CPU time of other writes, and so grow with the window.
+ *
+ * The estimate is the shortest time of the last three writes that entered an empty window, or of a
+ * later one. Beside a quiet writer, the window holds the writes that the member applies in three
+ * commit times, and at most half of its usual size. Probes are at least a second and 100 commit
+ * times apart. All members probe at the same wall time, because they share the log. Clock skew only
+ * makes their windows wider.
  */
 
 /** The CPU time of a small write. Batching prevents measuring it for each client. */

@@ -5,6 +5,14 @@
  * A history is identified by its origin, a digest of the state that the log starts from, and by its
  * first request: index, term and the random request id. The identity is settled once that request
  * is committed, and until then a member does not compact its log.
+ *
+ * A guard that rejects a valid recovery causes an outage too, so these starts are accepted:
+ * - Empty members beside restored ones. Once the cluster has had a quorum, they join only through
+ *   quarantine.
+ * - A longer `--initial-cluster`. The added members do not found a cluster while the existing
+ *   member responds. If it returns later, they stop unless they hold data.
+ * - `--force-new-cluster` beside a quorum, which keeps running.
+ * - Emptied `snap` and `wal`. A member gives up its id only if the cluster no longer lists it.
  */
 import type { LogIndex, Term } from "../../base/ids.ts";
 import type { Entry, LogView } from "../../raft/index.ts";

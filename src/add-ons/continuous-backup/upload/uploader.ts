@@ -6,7 +6,7 @@
  * awaited by a write, and it is safe for several members to upload at the same time.
  *
  * Invariant: a healthy bucket has no gap across leader changes, restarts and compactions, within
- * the limits that the ADR lists. A client's compaction waits until its revision is archived or a
+ * the limits listed below. A client's compaction waits until its revision is archived or a
  * second old.
  *
  * Invariant: the bucket cannot hurt the cluster. Without failover, no write waits for it, and
@@ -16,6 +16,18 @@
  *
  * Invariant: a reported revision is restorable. It has a complete snapshot, and the periodic check
  * withdraws it when it finds damage.
+ *
+ * Limits:
+ * - A gap is possible with a healthy bucket if an automatic compaction reaches the last second of
+ *   writes, or any compaction comes during a leader change, and the next leader lacks the journal.
+ * - The check of a member's history (`evidence.ts`) can miss a rolled-back cluster whose log no
+ *   longer has the point's entry, and which wrote the same key, value and version at the point's
+ *   revision.
+ * - Two running copies of a cluster share a timeline for up to a minute, on separate branches. A
+ *   restore compares those that follow its snapshot.
+ * - A migration or an upgrade that gives a cluster its first history identity starts a new
+ *   timeline. The uploader moves to it before its next upload, because the other members look only
+ *   there.
  */
 
 import { InvariantError } from "../../../base/assert.ts";

@@ -7,6 +7,9 @@
  *
  * Invariant: a dictionary is built only from rows that the merge copies into the same segment, even
  * if they are deleted meanwhile. A `defrag` then finds the deleted row, and rewrites the segment.
+ *
+ * A window has 1/48 of the store, and at least 4 MiB. It starts a new segment if that saves a
+ * fifth. A sealed segment is rewritten if such a plan saves 30 %.
  */
 import { copyBytes, EMPTY_BYTES } from "../../../base/bytes/bytes.ts";
 import { looksCompressible } from "../../../base/bytes/compressible.ts";
