@@ -21,6 +21,7 @@ const PAGES = [
   "examples/README.md",
   "test/suites.md",
   "test/conformance/README.md",
+  "test/conformance/minor-differences.md",
   "test/failure-catalogue.md",
   "test/guarantee-tests.md",
 ];
