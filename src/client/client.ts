@@ -200,7 +200,10 @@ export class EtcdClient<V = string, K = string> {
     }
   }
 
-  /** Like {@link get} for any number of keys, all at one revision. The results are in their order. */
+  /**
+   * Like {@link get} for any number of keys, all at one revision. The results are in their order.
+   * It sends one request per 128 keys.
+   */
   async getMany(keys: readonly KeyInput<K>[], options?: GetOptions): Promise<(KeyValue<V, K> | undefined)[]> {
     KV_OPTIONS.get.check("getMany", options);
     return await readMany(this.#coding, this.#caller, keys, options, (kv) => this.#coding.pairOrNone(kv));
@@ -335,7 +338,10 @@ export class EtcdClient<V = string, K = string> {
     await this.#caller.unary(api.KvService.compact, request, options, "write");
   }
 
-  /** Returns the store's current revision. It is linearizable, and needs no permission for keys. */
+  /**
+   * Returns the store's current revision. It is linearizable, and needs no permission for keys. It
+   * costs a Raft log entry if the user may not read the prefix of the client's namespace.
+   */
   async revision(options?: CallOptions): Promise<number> {
     CALL_OPTIONS.check("revision", options);
     const { prefix } = this.#coding;

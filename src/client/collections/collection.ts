@@ -143,7 +143,7 @@ export class Collection<T, Id extends KeyParts = KeyParts, const Indexes extends
 
   /**
    * Counts the records of a selection by their keys. An index sees a plain put only after
-   * `rebuild`.
+   * `rebuild`. A count across several keys of one record reads all entries.
    * @throws IndexNotReadyError
    */
   async count<const Given extends RecordSelection<keyof Indexes & string>>(
@@ -157,6 +157,10 @@ export class Collection<T, Id extends KeyParts = KeyParts, const Indexes extends
   /**
    * Yields the records that enter, change in and leave a selection. To continue a page, pass its
    * `revision + 1` as `fromRevision`.
+   *
+   * A watch of an index reads every write of the collection. The watches of one `Collection` object
+   * share a stream once they have reached the same revision. One with 10,000 unconsumed changes
+   * stops reading until you have consumed them, and does not delay the others.
    * @throws InvalidUseError
    */
   watch<const Given extends RecordWatchOptions<keyof Indexes & string>>(

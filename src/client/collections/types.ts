@@ -59,6 +59,8 @@ export interface IndexDefinition<T> {
    * The path of a stored field, such as `"email"` or `"address.city"`, or a list of such paths. The
    * index leaves a record out if one of them is absent or null. `{ time: path }` sorts a
    * `Temporal.Instant`, an ISO 8601 text or Unix milliseconds as a time. A `Date` needs no mark.
+   * The text is a date, or a time with an offset, and all its digits count. Mark a `Date` too if
+   * other writers store its field in another form than that of `toJSON`.
    */
   readonly key: PartsOf<T, false>;
   readonly keys?: undefined;

@@ -8,6 +8,10 @@
  *
  * Other jobs also pause around the start of a suspect, so that they are not interrupted. Most
  * crashes have other causes and leave many suspects, so these pauses are short and rationed.
+ *
+ * A job is a suspect after two crashes. Its probation then lasts up to 1 s, and four times as long
+ * after each further crash. That of a last redelivery lasts until it ends. The pauses of other jobs
+ * take at most a tenth of the time.
  */
 import { pause } from "../../base/async/waiting.ts";
 import type { Clock, Timer } from "../../base/clock.ts";

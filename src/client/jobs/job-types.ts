@@ -102,7 +102,7 @@ export interface RescheduleAtOptions extends CallOptions {
 /**
  * A queue inside an `stm` function. Its changes commit with the transaction, and later calls see
  * them. A change of a running job throws `JobRunningError`. In `finishWith`, the finishing job
- * counts as finished.
+ * counts as finished. `replace` then adds its successor.
  */
 export interface QueueTransaction<V = string> {
   /** Undefined if the job has finished or never existed. */
@@ -122,14 +122,21 @@ export interface QueueTransaction<V = string> {
   cancel(id: string): Promise<boolean>;
 }
 
-/** A job that has used up its attempts. */
+/**
+ * A job that has used up its attempts. Its `error` has the last error's name and message, in up to
+ * 1,000 characters.
+ */
 export interface DeadLetter<V = string> extends JobOrigin {
   readonly id: string;
   /** Undefined if the client's codec cannot decode it. */
   readonly value: V | undefined;
   readonly attempts: number;
   readonly error: string;
-  /** The stack trace of the error and its causes, in at most 3,000 bytes. Not enumerable. */
+  /**
+   * The stack trace of the error and its causes, in at most 3,000 bytes. Not enumerable. It covers
+   * up to 8 errors, including an `AggregateError`'s members. No other property of an error is
+   * stored, because those often hold credentials. `onError` receives the whole error.
+   */
   readonly stack?: string;
   readonly failedAt: Date;
 }

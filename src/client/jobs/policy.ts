@@ -66,6 +66,9 @@ export interface RetryOptions<V = any, K = any> {
    * Called at least once when a job is given up for any reason. It is called again if it throws,
    * and in another process if its own dies. Pass its writes to `job.finish` to commit them once.
    * Default: emit a process warning, unless your own `onError` has received the job's last error.
+   *
+   * Its first error causes a process warning. A worker with 10,000 pending calls claims no jobs
+   * until it has fewer.
    */
   readonly onGiveUp?: ((job: GiveUpContext<V, K>) => unknown) | undefined;
 }

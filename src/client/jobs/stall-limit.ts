@@ -1,6 +1,7 @@
 /**
  * Lowers the concurrency of handlers that stall the event loop together. Handlers that first wait
- * for I/O and then compute can resume back to back, however they were started.
+ * for I/O and then compute can resume back to back, however they were started. The first stall can
+ * already cost the worker its lease.
  */
 import type { Clock, Timer } from "../../base/clock.ts";
 

@@ -202,7 +202,10 @@ export class WorkQueue<V = string, K = string> {
     return { ready: worker.ready, close, [Symbol.asyncDispose]: () => close() };
   }
 
-  /** Looks a job up. Undefined if it has finished or never existed. */
+  /**
+   * Looks a job up. Undefined if it has finished or never existed. Its cost does not depend on the
+   * queue's length, nor does that of {@link cancel} and {@link reschedule}.
+   */
   async get(id: string, options?: CallOptions): Promise<JobStatus<V> | undefined> {
     CALL_OPTIONS.check("get", options);
     const job = await this.#lookup.find(encodeId(id), options);
@@ -234,6 +237,11 @@ export class WorkQueue<V = string, K = string> {
    * Deletes the waiting, delayed and dead jobs of a key, and returns their number. No job runs
    * without its predecessors meanwhile. A running job and jobs that are added during the call stay.
    * After an error, call it again for the remaining jobs.
+   *
+   * The first `cancelKey` or `list({ key })` on a `WorkQueue` object scans all delayed and dead
+   * jobs with keys, and keeps about 15 bytes for each. Later calls read only new jobs and those
+   * near their key's, until an election, or a compaction past the previous call. etcd still scans
+   * on the server.
    */
   async cancelKey(key: string, options?: CallOptions): Promise<number> {
     CALL_OPTIONS.check("cancelKey", options);
@@ -289,7 +297,10 @@ export class WorkQueue<V = string, K = string> {
     return countJobs(this.#records, this.#layout, options);
   }
 
-  /** Lists dead letters by ID. They stay in the store until they are retried or discarded. */
+  /**
+   * Lists dead letters by ID, which is the order of addition for generated IDs. {@link list} has
+   * that order for any IDs. They stay in the store until they are retried or discarded.
+   */
   async deadLetters(options: DeadLetterOptions = {}): Promise<DeadLetter<V>[]> {
     DEAD_LETTER_OPTIONS.check("deadLetters", options);
     const { limit = 100, after, ...call } = options;
@@ -315,7 +326,13 @@ export class WorkQueue<V = string, K = string> {
     return letters;
   }
 
-  /** Returns a dead letter to the queue with all its attempts. False if there is no such letter. */
+  /**
+   * Returns a dead letter to the queue with all its attempts. False if there is no such letter.
+   *
+   * The job is due immediately. Calls on one `WorkQueue` object within ten seconds share the due
+   * time of the first. Retries with the same due time start in the order in which their jobs first
+   * waited, so the jobs that are still waiting regain their order.
+   */
   async retry(letter: string | Pick<DeadLetter, "id">, options?: CallOptions): Promise<boolean> {
     CALL_OPTIONS.check("retry", options);
     const id = encodeId(letter);

@@ -5,6 +5,12 @@
  * cannot check that a lease is empty and revoke it in one step. So only the leases that would pile up
  * are revoked, and only after many later writes. A lease with keys stays: the program has attached
  * some, or the later writes were in transactions that took the other branch.
+ *
+ * A lease is revoked early if all of these hold:
+ * 1. Its put came within two seconds of the previous put of that key.
+ * 2. The client has since written the key twice more.
+ * 3. Another 32 of the client's leases have since met the first two conditions.
+ * 4. No key is attached to it.
  */
 import * as api from "../../api/index.ts";
 import { crc32 } from "../../base/bytes/bytes.ts";

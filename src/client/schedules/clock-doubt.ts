@@ -1,6 +1,9 @@
 /**
  * Keeps a process whose wall clock is briefly wrong from moving a schedule far. A run that seems
  * long overdue is left to the oldest process at first, and none acts straight after a clock step.
+ *
+ * A process waits 35 seconds before a run that seems over a minute late, if its clock has just
+ * jumped or another process has been running the schedule for longer.
  */
 import type { Clock } from "../../base/clock.ts";
 import { SKEW_MS } from "./plan.ts";

@@ -2,6 +2,12 @@
  * HashKV (docs/reference/semantics.md): CRC-32C over the bytes that etcd stores for every change.
  * What is hashed depends only on the history of the keys and on which compactions were requested,
  * never on how far their physical part has come.
+ *
+ * It covers the bytes `key`, then each stored change in order. A change contributes its key in
+ * etcd's database and its encoded key-value. That key is the main revision (8 bytes), `_`, the sub
+ * revision (8 bytes), and `t` for a deletion. The hash leaves out a deletion exactly at the
+ * compacted revision. After a restore with `--bump-revision`, it also covers etcd's empty record at
+ * the bumped revision.
  */
 import { EMPTY_BYTES, utf8Bytes } from "../../base/bytes/bytes.ts";
 import { crc32c } from "../../base/bytes/crc32c.ts";

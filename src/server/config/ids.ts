@@ -1,6 +1,10 @@
 /**
- * Derives member and cluster IDs (docs/reference/semantics.md, "Members"). The same URLs and token
- * give the same ids as in etcd, whatever the order of starting.
+ * Derives member and cluster IDs. The same URLs and token give the same ids as in etcd, whatever
+ * the order of starting.
+ *
+ * A member ID is the start of a SHA-1 over the member's sorted peer URLs and the cluster token. For
+ * a member that is added later, the time in seconds replaces the token. The cluster ID is derived
+ * in the same way from the IDs of the founding members.
  */
 import { createHash } from "node:crypto";
 import type { ClusterId, MemberId } from "../../base/ids.ts";
