@@ -3,6 +3,9 @@
  *
  * Invariant: before a keep-alive is acknowledged, every checkpoint that was computed before it is
  * followed by a clearing entry in the log. A later leader can therefore trust a checkpoint.
+ *
+ * The leader checkpoints a lease that is inherited, or idle for half of its TTL or five minutes.
+ * The next keep-alive then needs a log write.
  */
 import * as api from "../../api/index.ts";
 import type { Clock } from "../../base/clock.ts";

@@ -28,6 +28,9 @@
  * - A migration or an upgrade that gives a cluster its first history identity starts a new
  *   timeline. The uploader moves to it before its next upload, because the other members look only
  *   there.
+ *
+ * For the retention, the longest time for which the cluster was stopped or idle counts as at most
+ * two snapshot intervals.
  */
 
 import { InvariantError } from "../../../base/assert.ts";
