@@ -51,12 +51,18 @@ function setting(name: SettingName): string {
 }
 
 function configuration(): string[] {
-  return SECTIONS.flatMap((section) => [
-    `## ${section}`,
-    SETTING_NAMES.filter((name) => settingSpec(name).section === section)
-      .map(setting)
-      .join("\n"),
-  ]);
+  const idle = SETTING_NAMES.filter((name) => settingSpec(name).noEffect !== undefined);
+  return [
+    ...SECTIONS.flatMap((section) => [
+      `## ${section}`,
+      SETTING_NAMES.filter((name) => settingSpec(name).section === section && !idle.includes(name))
+        .map(setting)
+        .join("\n"),
+    ]),
+    "## Settings without effect",
+    "These settings of etcd are accepted with a warning. That warning and `holdfast --help` say why each\nhas no effect.",
+    item(idle.map((name) => `\`--${name}\``).join(", ")),
+  ];
 }
 
 /** A metric is listed under the first prefix that it has. */

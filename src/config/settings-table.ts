@@ -789,7 +789,7 @@ export const SETTINGS = {
     default: 0,
     shown: "one for every 4 cores, up to 3",
     section: "Holdfast's own",
-    help: "Number of worker threads that serve gRPC clients, including TLS (0: the member's own thread serves them).",
+    help: "Number of worker threads that serve gRPC and JSON clients, including TLS (0: the member's own thread serves them).",
   },
 
   "client-cert-allowed-cn": {

@@ -1,6 +1,6 @@
 /**
  * Every flag that etcd's `--help` names: taken as etcd takes it, or told in
- * docs/reference/differences-from-etcd.md.
+ * docs/reference/configuration.md.
  */
 import { readFileSync } from "node:fs";
 import { expect, it } from "vitest";
@@ -16,7 +16,7 @@ const GONE = ["discovery", "discovery-proxy"];
 it("etcd's flags are accepted, and those without effect are documented", () => {
   expect(FLAGS.length).toBeGreaterThan(100);
   expect(FLAGS.filter((name) => !isSettingName(name))).toEqual(GONE);
-  const told = read("docs/reference/differences-from-etcd.md");
+  const [, told = ""] = read("docs/reference/configuration.md").split("## Settings without effect");
   const idle = SETTING_NAMES.filter((name) => settingSpec(name).noEffect !== undefined);
   expect(idle.length).toBeGreaterThan(5);
   expect(idle.filter((name) => !told.includes(`\`--${name}\``))).toEqual([]);
