@@ -28,8 +28,9 @@ const METHODS = ["GET", "HEAD", "POST"];
  * Returns a request listener for `node:http` that is also an Express middleware. It serves
  * `PREFIX/console/` to the requests that pass the access check, and opens no port.
  *
- * Pages of other origins get 403. Other paths go to `next`, and so does an error that `authorize`
- * throws. Without `next`, the responses are 404 and 500.
+ * Pages of other origins get 403, whatever CORS middleware the app has. Other paths go to `next`,
+ * and so does an error that `authorize` throws. Without `next`, the responses are 404, and 500 with
+ * the process warning `HOLDFAST_CONSOLE_FAILED`. curl gets 404 unless it sends `Accept: text/html`.
  * @throws InvalidUseError without exactly one of `password` and `authorize`
  */
 export function consoleHandler<Request extends IncomingMessage = IncomingMessage, Response extends ServerResponse = ServerResponse>(

@@ -105,6 +105,9 @@ let last: Promise<unknown> = Promise.resolve();
  *
  * Do not use real I/O (sockets, files, child processes) in `body`. It never completes in simulated
  * time.
+ *
+ * The run controls the global timers, `node:timers`, `node:timers/promises`, `AbortSignal.timeout`,
+ * `Date`, `performance.now`, `process.hrtime`, `Math.random` and `crypto.randomUUID`.
  * @throws FaultRunError
  */
 export function faultRun<T>(options: FaultRunOptions<T>): Promise<FaultRunResult<T>> {

@@ -62,6 +62,14 @@ export class TestEtcd {
 
   /**
    * Advances the clock of the server and its client, and waits until expired leases are revoked.
+   *
+   * The clock also runs in real time, so it moves a little further than `ms`. Once 5,000 timers
+   * have fired without a write to the store, short timers are delayed by up to `ms / 5000`: 17
+   * seconds for a day. Keeping a deadline lease alive slows the call down, because it sends every
+   * keep-alive.
+   *
+   * Each running handler that takes over two real seconds halves the wait for later ones, so
+   * handlers that never end cost about four seconds together. A long advance restores that wait.
    */
   async advance(ms: number): Promise<void> {
     await this.clock.advance(ms);
