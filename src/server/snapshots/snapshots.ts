@@ -1,7 +1,7 @@
 /**
  * The snapshot life cycle of one member: checkpoints that allow log compaction, snapshots sent to
  * lagging followers, snapshots received from the leader, and backups. See
- * docs/internals/storage.md.
+ * src/storage/design.md.
  */
 
 import { abortError, rpcError } from "../../api/rpc-errors.ts";
