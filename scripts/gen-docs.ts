@@ -82,15 +82,17 @@ const METRIC_GROUPS = [
 async function metrics(): Promise<string[]> {
   const all = await new ServerMetrics({ extensive: true }).registry.getMetricsAsJSON();
   all.sort((a, b) => (a.name < b.name ? -1 : 1));
-  return METRIC_GROUPS.flatMap((group) => [
-    `## ${group[1]}`,
-    table(
-      ["Metric", "Type", "Meaning"],
-      all
-        .filter(({ name }) => METRIC_GROUPS.find(([prefix]) => name.startsWith(prefix)) === group)
-        .map(({ name, type, help }) => [`\`${name}\``, String(type), help]),
-    ),
-  ]);
+  return METRIC_GROUPS.flatMap((group) => {
+    const listed = all.filter(({ name }) => METRIC_GROUPS.find(([prefix]) => name.startsWith(prefix)) === group);
+    if (group[0] === "etcd_debugging_")
+      return [
+        `## ${group[1]}`,
+        "These are meant for debugging, and may change with etcd's. `/metrics` has their descriptions.",
+        listed.map(({ name }) => item(`\`${name}\``)).join("\n"),
+      ];
+    const rows = listed.map(({ name, type, help }) => [`\`${name}\``, String(type), help]);
+    return [`## ${group[1]}`, table(["Metric", "Type", "Meaning"], rows)];
+  });
 }
 
 function errors(): string[] {

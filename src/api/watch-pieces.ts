@@ -1,6 +1,8 @@
 /**
  * Encodes a watch response with large values without copying them. Its pieces are the stored
  * key-values, with their tags and lengths in between. Together they equal the output of `encode`.
+ *
+ * Events stay objects, because watchers share them.
  */
 import { type Event, KeyValue } from "./gen/kv.ts";
 import { WatchResponse } from "./gen/rpc.ts";

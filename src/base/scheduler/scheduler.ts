@@ -21,6 +21,13 @@
  * first. While the iteration has time, a read from the caches passes no gate if it has up to 64
  * KiB, or 256 KiB on the encoded path. A watcher that catches up uses the background slices, and
  * its reads are only made smaller while writes arrive.
+ *
+ * Limits: the time of a write is estimated from its size and the keys that it scans, because writes
+ * are applied in batches. Work that resumes after a disk read is limited by its gate, but is not
+ * charged to the client.
+ *
+ * An embedding program's own writes pass no gate. A backup's chunks and the store's merges keep
+ * their own pace, and the console has its own queue of a lower priority.
  */
 import { type LightSignal, signalOf } from "../async/abort-listeners.ts";
 import { type CancelSignal, SLICE_MS, Slicer } from "../async/slicer.ts";

@@ -1,4 +1,9 @@
-/** The leader's compaction by `--auto-compaction-retention` (docs/reference/semantics.md). */
+/**
+ * The leader's compaction by `--auto-compaction-retention` (docs/reference/semantics.md).
+ *
+ * `periodic` samples the revision every tenth of the retention, and at least every six minutes. The
+ * samples survive restarts, and the downtime counts by the wall clock.
+ */
 
 import * as api from "../../api/index.ts";
 import type { Clock, Timer } from "../../base/clock.ts";
