@@ -1,4 +1,4 @@
-/** Runs the README's program, the production program and the tour's commands as they are printed. */
+/** Runs the README's program, the production program and the tour's commands as printed. */
 import { spawn, spawnSync } from "node:child_process";
 import { randomBytes } from "node:crypto";
 import { once } from "node:events";

@@ -1,4 +1,7 @@
-/** The text in a restored store that names its timeline (src/storage/formats.md, `Ms/restored-from`). */
+/**
+ * The text in a restored store that names its timeline (src/storage/formats.md,
+ * `Ms/restored-from`).
+ */
 import type { LogIndex, Revision } from "../../../base/ids.ts";
 
 export interface RestoredFrom {

@@ -1,6 +1,6 @@
 /**
  * The parts of bbolt's file format (etcd's store) that backups need
- * (src/storage/etcd-compat/formats.md, "Backup"). Pages have 4096 bytes. Two are meta pages, and the
+ * (etcd-compat/formats.md, "Backup"). Pages have 4096 bytes. Two are meta pages, and the
  * rest form B+ trees: one of buckets by name, and one per bucket. All numbers are little-endian.
  */
 import { EtcdError, GrpcCode } from "../../../base/errors.ts";

@@ -1,5 +1,5 @@
 /**
- * Records of etcd's write-ahead log (src/storage/etcd-compat/formats.md, "Data of etcd"). In front of
+ * Records of etcd's write-ahead log (etcd-compat/formats.md, "Data of etcd"). In front of
  * each is its length in 8 bytes, little-endian: the lower 56 bits count the message; if that is no
  * multiple of 8, the highest byte is 0x80 + the number of zeros that follow it. Checksums are
  * CRC-32C over the data of all records so far.
