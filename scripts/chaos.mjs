@@ -3,7 +3,6 @@
  * `N passed, N failed`. `--list` prints the scenarios.
  */
 import { runBuilt, typescript } from "./lib/programs.mjs";
-import { WITH_CLIENT_THREAD } from "./lib/runtimes.mjs";
 import { SERVER } from "./lib/setup.mjs";
 
-await runBuilt(typescript("test/chaos/main.ts", "--server", SERVER, ...process.argv.slice(2)), WITH_CLIENT_THREAD);
+await runBuilt(typescript("test/chaos/main.ts", "--server", SERVER, ...process.argv.slice(2)));

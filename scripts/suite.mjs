@@ -5,12 +5,11 @@
 import { spawnSync } from "node:child_process";
 import { join } from "node:path";
 import { chooseProgram, runBuilt, typescript } from "./lib/programs.mjs";
-import { WITH_CLIENT_THREAD } from "./lib/runtimes.mjs";
 import { prepareModules, ROOT, SERVER } from "./lib/setup.mjs";
 
 const server = ["--server", SERVER];
 
-const { args, options, isolated, nodeOptions } = chooseProgram("suite", {
+const { args, options, isolated } = chooseProgram("suite", {
   explore: {
     about: "visits every state of small Raft clusters, of founding and of vote handover, within bounds",
     args: typescript("test/suites/explore/main.ts"),
@@ -71,7 +70,6 @@ const { args, options, isolated, nodeOptions } = chooseProgram("suite", {
   soak: {
     about: "checks that memory, disk, descriptors and restart time stay level over 10 million requests",
     args: typescript("test/suites/soak/main.ts"),
-    nodeOptions: WITH_CLIENT_THREAD,
   },
   "compare-ctl": {
     about: "compares holdfastctl with etcdctl, on both servers",
@@ -132,5 +130,5 @@ if (isolated) {
   if (error !== undefined) throw error;
   process.exitCode = status ?? 1;
 } else {
-  await runBuilt([...args, ...options], nodeOptions);
+  await runBuilt([...args, ...options]);
 }

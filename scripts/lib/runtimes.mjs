@@ -8,9 +8,3 @@ export const SHIPPED_NODE = "26.15.1";
 export function shippedNode() {
   return join(packageFolder(`node-linux-${process.arch}@${SHIPPED_NODE}`), "bin/node");
 }
-
-/**
- * Options for `runNode`: servers have the client thread of a machine with four cores, unless
- * ETCD_THREADS is set.
- */
-export const WITH_CLIENT_THREAD = { env: { ETCD_THREADS: "1", ...process.env } };

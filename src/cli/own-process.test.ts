@@ -5,22 +5,13 @@ import { expect, onTestFinished, test } from "vitest";
 import { processors } from "../base/system/processors.ts";
 import { withOwnProcessDefaults } from "./own-process.ts";
 
-const LARGE = { processors: 64, memoryBytes: 64e9, sharesPorts: true };
-
-test.each([
-  [{ processors: 2 }, 0],
-  [{ processors: 4 }, 1],
-  [{ processors: 8 }, 2],
-  [{}, 3],
-  [{ sharesPorts: false }, 1],
-  [{ memoryBytes: 512e6 }, 0],
-])("threads follow the machine: %o has %i", (machine, threads) => {
-  expect(withOwnProcessDefaults({}, { ...LARGE, ...machine })).toEqual({ threads, console: "auto", walInlineSyncDuration: 1 });
+test("a member with its own process has the console and inline fsyncs", () => {
+  expect(withOwnProcessDefaults({})).toEqual({ console: "auto", walInlineSyncDuration: 1 });
 });
 
 test("the standalone defaults do not override settings that are turned off", () => {
-  const off = { threads: 0, console: "off", walInlineSyncDuration: 0 } as const;
-  expect(withOwnProcessDefaults(off, LARGE)).toEqual(off);
+  const off = { console: "off", walInlineSyncDuration: 0 } as const;
+  expect(withOwnProcessDefaults(off)).toEqual(off);
 });
 
 test.each([

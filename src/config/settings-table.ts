@@ -787,7 +787,6 @@ export const SETTINGS = {
     kind: "integer",
     type: "uint",
     default: 0,
-    shown: "one for every 4 cores, up to 3",
     section: "Holdfast's own",
     help: "Number of worker threads that serve gRPC and JSON clients, including TLS (0: the member's own thread serves them).",
   },

@@ -8,7 +8,6 @@
 import assert from "node:assert/strict";
 import { fileURLToPath } from "node:url";
 import { parseArgs } from "node:util";
-import { withOwnProcessDefaults } from "../../../src/cli/own-process.ts";
 import { inFlight } from "../../bench/in-flight.ts";
 import { connect } from "../../support/etcd-contents.ts";
 import { freePorts } from "../../support/free-ports.ts";
@@ -36,9 +35,6 @@ const { values: options } = parseArgs({
   },
 });
 const limitMiB = Number(options.mib);
-/** As on four cores, whatever this machine has. A small member has no client thread. */
-const { threads } = withOwnProcessDefaults({}, { processors: 4, memoryBytes: limitMiB * MIB, sharesPorts: true });
-process.env.ETCD_THREADS ??= String(threads);
 const PROGRAMS: Readonly<Record<string, string>> = {
   standalone: options.server,
   embedded: fileURLToPath(new URL("embedding-program.mjs", import.meta.url)),
@@ -121,7 +117,7 @@ async function passes(mode: string, name: string): Promise<boolean> {
 // Only an exit ends the members too.
 process.on("SIGTERM", () => process.exit(1));
 
-console.log(`Node ${process.version}, client threads of a standalone member: ${process.env.ETCD_THREADS}`);
+console.log(`Node ${process.version}, client threads of a standalone member: ${process.env.ETCD_THREADS ?? 0}`);
 const counts = { passed: 0, failed: 0 };
 for (const mode of options.mode) for (const name of options.shape) counts[(await passes(mode, name)) ? "passed" : "failed"] += 1;
 console.log(`${counts.passed} passed, ${counts.failed} failed`);

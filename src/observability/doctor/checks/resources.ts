@@ -59,7 +59,7 @@ const eventLoop = eachMember("event-loop", ({ eventLoopBusy = 0 }, name) => {
   if (eventLoopBusy <= EVENT_LOOP_BUSY_MAX) return undefined;
   return [
     `The event loop of ${name} was ${Math.floor(eventLoopBusy * 100)} % busy in the last minute.`,
-    "Requests wait for its CPU. Reduce the load of the busiest clients, or move client connections to worker threads with --threads.",
+    "Requests wait for its CPU. Reduce the load of the busiest clients, or on four or more cores move client connections to a worker thread with --threads 1.",
   ];
 });
 
