@@ -57,6 +57,14 @@ groups:
         annotations:
           summary: "Writes at {{ $labels.instance }} wait for an in-sync replica"
           description: Start that replica, or repair the bucket, so that the leader can remove it from the cluster record.
+      - alert: HoldfastPairUnprotected
+        expr: holdfast_pair_unprotected{job="etcd"} == 1
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: "The pair of {{ $labels.instance }} would not survive the loss of a machine"
+          description: Start the other replica, or repair the link or the bucket. `holdfastctl doctor` has the reason.
       - alert: HoldfastRecovered
         expr: time() - max by (source, loss) (holdfast_last_recovery_timestamp_seconds{job="etcd", loss=~"bounded|unknown"}) < 3600
         labels:

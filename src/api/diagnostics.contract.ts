@@ -204,6 +204,13 @@ export interface RecoveryState {
   readonly keepsVersions?: boolean | undefined;
   /** On the leader: why writes wait for an in-sync replica. */
   readonly stall?: string | undefined;
+  /** Present on two replicas with failover and lasting disks. */
+  readonly pair?: PairState | undefined;
+}
+
+export interface PairState {
+  /** Why the loss of a machine could stop the pair, or lose writes. Undefined while it is protected. */
+  readonly risk?: string | undefined;
 }
 
 /** The recovery or automatic restore that founded the cluster. */

@@ -66,6 +66,7 @@ export class Autopilot implements Steering {
       stableAfterMs: STABLE_AFTER * config.electionMs,
       minVoters: config.autopilotMinVoters ?? 0,
       impliesMinVoters: replica?.impliesMinVoters,
+      keepsPair: replica?.failover === true && !replica.ephemeral,
       maxVoters: replica?.maxVoters ?? MAX_VOTERS_DEFAULT,
       maxLearners: config.maxLearners,
     };

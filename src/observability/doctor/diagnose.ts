@@ -20,7 +20,7 @@ import { backupOf, quotaOf, STORAGE_CHECKS } from "./checks/storage.ts";
 import { costliestClients } from "./costliest-clients.ts";
 import { notChecked } from "./not-checked.ts";
 import { secondCluster, separatePeers, splitOff } from "./split.ts";
-import { isInCrashLoop, nameOf, ownErrors, type Subject } from "./subject.ts";
+import { isInCrashLoop, nameOf, ownErrors, pairOf, type Subject } from "./subject.ts";
 
 const CHECKS = [
   secondCluster,
@@ -84,7 +84,9 @@ function subjectOf(report: ClusterReport): Subject {
   const quorum = Math.floor(voters.length / 2) + 1;
   const hasRead = report.read !== undefined && report.read.error === undefined;
   const hasQuorum = hasRead || voters.filter(({ isUp }) => isUp).length >= quorum;
-  return { ...report, members, voters, quorum, hasQuorum, leaderId, failureTolerance: Math.max(0, voters.filter(isSound).length - quorum) };
+  const pair = pairOf(members);
+  const needed = pair !== undefined && pair.risk === undefined ? 1 : quorum;
+  return { ...report, members, voters, quorum, hasQuorum, leaderId, failureTolerance: Math.max(0, voters.filter(isSound).length - needed) };
 }
 
 function productOf({ runs, version, vitals }: MemberReport): string | undefined {

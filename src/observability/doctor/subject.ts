@@ -1,6 +1,6 @@
 /** The cluster as the checks see it, and helpers to word their findings. */
 
-import type { ClusterReport, DiagnosedMember, Finding, Id, MemberReport, Severity } from "../../api/diagnostics.contract.ts";
+import type { ClusterReport, DiagnosedMember, Finding, Id, MemberReport, PairState, Severity } from "../../api/diagnostics.contract.ts";
 import { hexId } from "../../base/ids.ts";
 
 /** In 15 minutes. Kubernetes waits up to five minutes between restarts. */
@@ -36,6 +36,12 @@ export function nameOf({ name, id }: MemberReport): string {
 export function namesOf(members: readonly MemberReport[]): string {
   const names = members.map(nameOf);
   return names.length < 2 ? names.join("") : `${names.slice(0, -1).join(", ")} and ${names.at(-1)}`;
+}
+
+/** Undefined unless two replicas run with failover and lasting disks. A risk that either reports counts. */
+export function pairOf(members: readonly MemberReport[]): PairState | undefined {
+  const states = members.flatMap(({ vitals }) => vitals?.recovery?.pair ?? []);
+  return states.find(({ risk }) => risk !== undefined) ?? states[0];
 }
 
 export const SINGLE_VOTER: RegExp = /^holdfast: the cluster has shrunk to one voter/;

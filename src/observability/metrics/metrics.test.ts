@@ -378,6 +378,7 @@ holdfast_memory_pool_used_bytes gauge
 holdfast_memory_pool_waiting_calls gauge
 holdfast_memory_used_bytes gauge
 holdfast_memory_used_ratio gauge
+holdfast_pair_unprotected gauge
 holdfast_prefix_bytes gauge
 holdfast_prefix_history_bytes gauge
 holdfast_prefix_keys gauge

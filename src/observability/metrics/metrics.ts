@@ -187,6 +187,8 @@ export class ServerMetrics {
   readonly slowDisk = this.#gauge("holdfast_disk_slow", "1 while this member is not ready because its disk is slow or hung.");
   /** @internal */
   readonly writesStalled = this.#gauge("holdfast_writes_stalled", "1 on the leader while writes wait for a missing in-sync replica.");
+  /** @internal */
+  readonly pairUnprotected = this.#gauge("holdfast_pair_unprotected", "1 while a pair of replicas would not survive the loss of either.");
   readonly slowDiskTransfers = this.#counter(
     "holdfast_disk_slow_leader_transfers_total",
     "Leadership transfers that this member started because its disk was slow or hung.",

@@ -106,6 +106,7 @@ export function metricsObserver(metrics: ServerMetrics, memberId: () => bigint |
       metrics.slowDisk.value = slow ? 1 : 0;
     },
     onWritesStalled: (isStalled) => metrics.writesStalled.set(isStalled ? 1 : 0),
+    onPairUnprotected: (isUnprotected) => metrics.pairUnprotected.set(isUnprotected ? 1 : 0),
     onSlowDiskTransfer: () => metrics.slowDiskTransfers.inc(),
     onAutopilotAction: (kind) => metrics.autopilotActions.series(kind).inc(),
     onAlarm: ({ action, alarm }) => {

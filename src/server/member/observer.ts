@@ -43,6 +43,8 @@ export interface ServerObserver {
   onSlowDisk?(slow: boolean): void;
   /** About once a second: whether this leader's writes wait for an in-sync replica. */
   onWritesStalled?(isStalled: boolean): void;
+  /** About once a second: whether this replica's pair would not survive the loss of either. */
+  onPairUnprotected?(isUnprotected: boolean): void;
   onSlowDiskTransfer?(): void;
   /** The member needs attention soon. The log has the same warning. */
   onWarning?(code: string, text: string): void;

@@ -96,15 +96,19 @@ export class Heartbeat {
     return this.#context.policy.failover && !this.isUnsupported;
   }
 
+  get takesOver(): boolean {
+    return this.failsOver && !this.#context.policy.ephemeral;
+  }
+
   /** Whether the member must not serve without a lease. */
   get enforces(): boolean {
     return this.failsOver && (this.#access.pausesWithoutBucket || !this.permit.isPromised);
   }
 
   get report(): LeaseReport {
-    const { failsOver, recordId, permit } = this;
+    const { failsOver, takesOver, recordId, permit } = this;
     const ages = { syncedMs: permit.synced.ageMs, promisedMs: permit.promised.ageMs };
-    return { enforces: this.#pauses, beat: this.lease.beat, recordId, failsOver, contentId: this.#proof.id, ...ages };
+    return { enforces: this.#pauses, beat: this.lease.beat, recordId, failsOver, takesOver, contentId: this.#proof.id, ...ages };
   }
 
   /** Whether that member runs with failover, and has read the record of the last heartbeat. */
@@ -147,6 +151,11 @@ export class Heartbeat {
   onMemberStarted(): void {
     this.#proof.startIndex = this.#member.state.appliedIndex;
     if (this.failsOver) this.#written = undefined;
+  }
+
+  /** This member has written that version for a takeover. */
+  onClaimed(view: RecordView): void {
+    this.#ownView = view;
   }
 
   /** Sets {@link problem} if it fails. `signal` ends the wait for a quorum, which a stop may lack. */
@@ -273,10 +282,8 @@ export class Heartbeat {
     }
     const isCaughtUp = await this.#confirmQuorum(signal);
     if (local.successor !== undefined) return undefined;
-    const { listIndex, ...beat } = {
-      leaseMs: step.leaseMs,
-      ...this.#contents.failoverFields(this.#proof.isOutdated ? undefined : previous, isCaughtUp),
-    };
+    const { listIndex, ...fields } = this.#contents.failoverFields(this.#proof.isOutdated ? undefined : previous, isCaughtUp);
+    const beat = { leaseMs: step.leaseMs, ...fields, pair: this.#contents.pair(fields.id, previous, isCaughtUp) };
     const [facts, since] = [isCaughtUp ? this.#contents.urgentFacts(beat.id) : undefined, new Stopwatch(this.#member)];
     const next = { ...owner, ...beat, ...this.#contents.members(), ...this.#contents.position(previous), generation: step.generation };
     assertSafeHeartbeat(view, next);

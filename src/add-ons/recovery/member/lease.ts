@@ -52,7 +52,7 @@ export class Moment {
   }
 }
 
-export interface Beat extends Pick<ClusterRecord, "leaseMs" | "failover" | "inSync" | "id"> {
+export interface Beat extends Pick<ClusterRecord, "leaseMs" | "failover" | "inSync" | "id" | "pair"> {
   /** Invariant: never less than the time since its write was sent. */
   readonly ageMs: number;
   /** It has listed no replica that the log did not list at this index. */

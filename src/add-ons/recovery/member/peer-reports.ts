@@ -14,6 +14,8 @@ export interface LeaseReport {
   readonly recordId: string;
   /** It runs with failover, whether or not it pauses without the bucket. */
   readonly failsOver: boolean;
+  /** It also has a lasting disk, and takes over as one of a pair. 0.10.0 does not report it. */
+  readonly takesOver?: boolean | undefined;
   /** See `SharingProof.id`. */
   readonly contentId?: string | undefined;
   /** It lets no failover begin for `PROMISE_MS`. */

@@ -1,6 +1,8 @@
+import { hexId, type MemberId } from "../../../base/ids.ts";
 import type { ServingMember } from "../../../server/wiring/add-ons.ts";
 import { hasPeers } from "../../joining/protocol.ts";
-import type { ClusterRecord } from "../protocol/record.ts";
+import { nextPair } from "../protocol/pair-step.ts";
+import type { ClusterRecord, RecordedPair } from "../protocol/record.ts";
 import type { RecoveryContext } from "../replica/context.ts";
 import { type Agreement, agreementOf } from "./agreement.ts";
 import type { Beat } from "./lease.ts";
@@ -38,6 +40,11 @@ export class RecordContents {
     return { failover: pauses, id, inSync: failsOver ? listed : undefined, listIndex: state.appliedIndex };
   }
 
+  pair(id: string | undefined, previous: ClusterRecord, isCaughtUp: boolean): RecordedPair | undefined {
+    const { appliedTerm: term, appliedIndex: index } = this.#member.state;
+    return nextPair(previous.pair, { members: this.#pairMembers(id, previous), applied: { term, index }, isCaughtUp });
+  }
+
   agreement(id: string | undefined, previous: ClusterRecord | undefined): Agreement {
     const { state, memberId } = this.#member;
     const started = state.membership.list().filter((one) => one.id !== memberId && one.name !== "");
@@ -67,6 +74,18 @@ export class RecordContents {
   urgentFacts(id: string | undefined): string {
     const { state, backup } = this.#member;
     const failover = this.#own.failsOver && [state.inSync?.listed, this.agreement(id, undefined), this.#own.permit.isSynced];
-    return JSON.stringify([this.members(), state.membership.formatLevel, backup?.timeline, failover]);
+    return JSON.stringify([this.members(), state.membership.formatLevel, backup?.timeline, failover, this.#pairMembers(id, undefined)]);
+  }
+
+  /** A member that has not reported yet counts as it did in the `previous` heartbeat. */
+  #pairMembers(recordId: string | undefined, previous: ClusterRecord | undefined): string[] | undefined {
+    const { state, memberId } = this.#member;
+    if (state.membership.size !== 2 || !this.agreement(recordId, previous).failsOver) return undefined;
+    const ids = state.membership.list().map(({ id }) => id);
+    const takesOver = (id: MemberId): boolean => {
+      const report = id === memberId ? this.#own.report : this.#own.reports.of(id);
+      return (report === undefined ? previous?.pair?.members.includes(hexId(id)) : report.takesOver) === true;
+    };
+    return ids.every(takesOver) ? ids.map(hexId) : undefined;
   }
 }

@@ -1,6 +1,6 @@
 /**
  * Runs the failover tasks of a running member: the fence, which stops it from serving in a replaced
- * cluster, and the recoverer, which replaces a cluster without a quorum.
+ * cluster, the recoverer, which replaces a cluster without a quorum, and the takeover in a pair.
  */
 
 import type { KeptWrites, RecoveryState } from "../../../api/diagnostics.contract.ts";
@@ -26,6 +26,7 @@ import type { LeaseReport } from "./peer-reports.ts";
 import { Readiness } from "./readiness.ts";
 import type { Recoverer } from "./recoverer.ts";
 import { StoppedPeers } from "./stopped-peers.ts";
+import { Takeover } from "./takeover.ts";
 
 const TICK_MS = 1000;
 /** How long a closing replica tries to write its stop into the record. */
@@ -48,6 +49,7 @@ export class RecoveringMember implements MemberRecovery {
   readonly #fence: Fence;
   readonly #readiness: Readiness | undefined;
   readonly #stoppedPeers: StoppedPeers;
+  readonly #takeover: Takeover | undefined;
   readonly #lastBeat = new AbortController();
   #beating: Promise<void> | undefined;
   #troubledTicks = 0;
@@ -63,6 +65,7 @@ export class RecoveringMember implements MemberRecovery {
     this.#fence = new Fence(context, member, view);
     this.#readiness = context.record && new Readiness(context, context.record, member);
     this.#stoppedPeers = new StoppedPeers(member);
+    this.#takeover = this.#fence.heartbeat && new Takeover(context, member, view, this.#fence.heartbeat);
   }
 
   start(): void {
@@ -73,6 +76,7 @@ export class RecoveringMember implements MemberRecovery {
     this.#beating = untilAborted(this.#fence.run(beats), beats);
     const { heartbeat } = this.#fence;
     if (heartbeat !== undefined) void untilAborted(keepInSync(this.#context, this.#member, heartbeat), signal);
+    if (this.#takeover !== undefined) void untilAborted(this.#takeover.run(), signal);
     addAbortListener(signal, () => heartbeat?.permit.wake());
     this.stopped = untilAborted(this.#watch(), signal);
     this.#member.consensus.leadership.onChanged(() => this.#noteLeadership());
@@ -118,7 +122,7 @@ export class RecoveringMember implements MemberRecovery {
   recoveryState(): RecoveryState | undefined {
     const { heartbeat } = this.#fence;
     const generation = this.#context.local.generation?.number ?? 1;
-    return heartbeat && { generation, ...heartbeat.state, stall: stallOf(this.#member, heartbeat) };
+    return heartbeat && { generation, ...heartbeat.state, stall: stallOf(this.#member, heartbeat), pair: this.#takeover?.state };
   }
 
   keptWrites(): Promise<readonly KeptWrites[]> {
@@ -216,10 +220,11 @@ export class RecoveringMember implements MemberRecovery {
     this.#noteLeadership();
     // A watcher would otherwise take a replaced cluster's silence for current.
     if ((this.whyFenced() ?? CHECKING) !== CHECKING) requests.services.stop(rpcError("no-leader"));
-    const { problem, failover, isUnsupported, stall } = this.recoveryState() ?? {};
+    const { problem, failover, isUnsupported, stall, pair } = this.recoveryState() ?? {};
     if (stall !== undefined && !this.#isStalled) this.#warn("HOLDFAST_WRITES_STALLED", "writes have stopped", stall);
     this.#isStalled = stall !== undefined;
     this.#member.observer.onWritesStalled?.(this.#isStalled);
+    this.#member.observer.onPairUnprotected?.(pair?.risk !== undefined);
     const isTroubled =
       problem !== undefined && this.#view.hasLeader && !(isUnsupported === true && failover === "off" && !this.#context.policy.ephemeral);
     this.#troubledTicks = isTroubled ? this.#troubledTicks + 1 : 0;

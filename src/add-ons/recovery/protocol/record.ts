@@ -33,6 +33,8 @@ export interface ClusterRecord extends Owner {
   readonly failover: boolean;
   /** The member IDs of the in-sync replicas. Present while all members bound the loss. */
   readonly inSync?: readonly string[] | undefined;
+  /** Present while the cluster has two members, and either may take over without the other. */
+  readonly pair?: RecordedPair | undefined;
   /** Random, and the same in all versions. Members that read the same one share the record. */
   readonly id?: string | undefined;
   /** Identifies a version that was read. */
@@ -45,6 +47,16 @@ export interface ClusterRecord extends Owner {
   readonly offer?: "heir" | "any" | undefined;
   /** The writer's wall clock. Leases do not depend on it. */
   readonly timeMs: number;
+}
+
+/** See pair-step.ts. */
+export interface RecordedPair {
+  readonly members: readonly string[];
+  /** The log position that a member needs for a takeover. */
+  readonly term: Term;
+  readonly index: LogIndex;
+  /** The member that has claimed that term for its takeover. */
+  readonly claimant?: string | undefined;
 }
 
 /** The record that `holdfastutl init` writes. It names no store, and the next one may take it. */
@@ -81,9 +93,11 @@ export function parseRecord(text: string): RecordContent {
   if (format > FORMAT) throw new ArchiveError(`the cluster record has format ${format}, which needs a newer holdfast`);
   const isTexts = (list: unknown): boolean => Array.isArray(list) && list.every((one) => typeof one === "string");
   if (record.isOpen === true && isTexts(former)) return { record: undefined, opening: { isOpen: true, former } };
+  const { pair = { members: [], term: 0, index: 0 } } = record;
   const isValid =
+    isTexts(pair?.members) &&
     isGeneration(generation) &&
-    [size, term, index, revision, leaseMs, timeMs].every(Number.isFinite) &&
+    [size, term, index, revision, leaseMs, timeMs, pair.term, pair.index].every(Number.isFinite) &&
     [peerUrls, secrets, former, record.inSync ?? [], ...(service === undefined ? [] : [service?.names, service?.peers])].every(isTexts);
   return { record: isValid ? record : undefined };
 }

@@ -10,6 +10,8 @@
  *   Other survivors recover only if the replicas without data could restore by themselves.
  * - Replicas without that data restore only on proof: the cluster had failover, or it has offered
  *   the record (`isOnOffer`). A silent cluster may be serving without its bucket.
+ * - One replica of a pair does not fail over by itself. It takes over (pair-step.ts), or it may lack
+ *   the writes that the other has acknowledged alone.
  * - The source is the newest state, by generation and then by log position.
  *
  * A listed survivor withdraws when the record has been stale for its lease since it lost its
@@ -107,6 +109,8 @@ export function whyNotRecover(record: ClusterRecord, staleMs: number, survey: Su
   if (areQuorum(survivors)) return "a quorum of the voters responds, and has not elected a leader yet";
   if (survivors.length === 0 && !isOnOffer(record, policy.ephemeral) && !(policy.failover && hasFailover(record)))
     return `generation ${current.number} has not given its backup up, and may have later writes; ${quorumLossAdvice(policy)}`;
+  if (awaitsOtherOfPair(record, survey, survivors))
+    return `the other replica of the pair may have continued alone, and have later writes; ${quorumLossAdvice(policy)}`;
   const obstacle = whyNoFailover(record, survey, survivors, policy);
   // An unlisted survivor must neither block a restore nor count towards one.
   const restores = obstacle === NONE_LISTED && whyNotRestore(record, staleMs, survey, policy, countEmpty(survey)) === undefined;
@@ -132,6 +136,11 @@ export function whyNotRecover(record: ClusterRecord, staleMs: number, survey: Su
 /** The data of the responding replicas that the record lists as in sync. */
 export function listedSurvivors({ inSync = [] }: ClusterRecord, { replicas }: Survey): ReplicaData[] {
   return replicas.flatMap(({ data }) => (data?.member !== undefined && inSync.includes(data.member) ? data : []));
+}
+
+/** An empty replica shows that a disk is gone, and after a clean stop the backup has all writes. */
+function awaitsOtherOfPair({ pair, stop, offer }: ClusterRecord, survey: Survey, survivors: readonly Survivor[]): boolean {
+  return pair !== undefined && survivors.length === 1 && countEmpty(survey) === 0 && stop !== "saved" && offer === undefined;
 }
 
 function whyNoFailover(record: ClusterRecord, survey: Survey, [newest]: readonly Survivor[], policy: RecoveryPolicy): string | undefined {

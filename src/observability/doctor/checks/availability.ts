@@ -13,6 +13,7 @@ import {
   nameOf,
   namesOf,
   ownErrors,
+  pairOf,
   SINGLE_VOTER,
   type Subject,
 } from "../subject.ts";
@@ -79,6 +80,7 @@ function adviceForDown(member: DiagnosedMember, cluster: Subject): string {
 
 /** A note once the other members are removed, because they may have left on purpose. */
 const singleVoter: Check = ({ members, voters }) => {
+  if (pairOf(members) !== undefined) return [];
   if (voters.length !== 1 || !members.some(({ status }) => status?.errors.some((error) => SINGLE_VOTER.test(error)))) return [];
   const summary = `The cluster has shrunk to one voter. Only ${namesOf(voters)} may have the newest writes, and no replica serves without it.`;
   const advice =

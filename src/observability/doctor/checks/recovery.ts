@@ -1,6 +1,6 @@
 /** Checks of the cluster record, of failover, and of what a recovery has lost. */
 import { recoveryText } from "../../../api/recovery-text.ts";
-import { type Check, finding, nameOf } from "../subject.ts";
+import { type Check, finding, nameOf, pairOf } from "../subject.ts";
 
 /** A recovery that may have lost writes is a warning for this long, and then a note. */
 const WARNING_MS = 24 * 3_600_000;
@@ -37,6 +37,13 @@ const stalledWrites: Check = ({ members }) =>
     return finding("writes-stalled", "critical", [member], `Writes have stopped: ${stall}.`, advice);
   });
 
+const unprotectedPair: Check = ({ members }) => {
+  const risk = pairOf(members)?.risk;
+  if (risk === undefined) return [];
+  const advice = "Until both replicas vote and reach the bucket, the loss of a machine can stop the cluster or lose its newest writes.";
+  return [finding("pair-unprotected", "warning", [], `The pair runs unprotected: ${risk}.`, advice)];
+};
+
 const lastRecovery: Check = ({ members }) => {
   const { lastRecovery: last, now = 0 } = members.find(({ vitals }) => vitals?.lastRecovery !== undefined)?.vitals ?? {};
   if (last === undefined) return [];
@@ -60,4 +67,4 @@ const keptWrites: Check = ({ members }) =>
     ),
   );
 
-export const RECOVERY_CHECKS: readonly Check[] = [clusterRecord, versionedRecord, stalledWrites, lastRecovery, keptWrites];
+export const RECOVERY_CHECKS: readonly Check[] = [clusterRecord, versionedRecord, stalledWrites, unprotectedPair, lastRecovery, keptWrites];

@@ -3,7 +3,7 @@
 import type { Exposure, Finding, MemberReport } from "../../../api/diagnostics.contract.ts";
 import { duration } from "../../../base/text/amounts.ts";
 import { isOldRelease, OLD_RELEASE_ADVICE } from "../old-release.ts";
-import { type Check, finding, hexOf, nameOf, namesOf } from "../subject.ts";
+import { type Check, finding, hexOf, nameOf, namesOf, pairOf } from "../subject.ts";
 
 /**
  * Warn during the last fifth of a certificate's validity, but at most 30 days before it expires. A
@@ -71,8 +71,8 @@ const clocks: Check = ({ members }) => {
   });
 };
 
-const evenVoters: Check = ({ voters }) => {
-  if (voters.length % 2 === 1 || voters.length === 0) return [];
+const evenVoters: Check = ({ members, voters }) => {
+  if (voters.length % 2 === 1 || voters.length === 0 || pairOf(members) !== undefined) return [];
   const summary = `${voters.length} voting members tolerate no more failures than ${voters.length - 1}.`;
   return [finding("even-voters", "note", [], summary, "Add or remove a member to get an odd number.")];
 };
