@@ -2,6 +2,8 @@
 import type { Mutant } from "./mutant.ts";
 
 const ADMISSIONS = "src/add-ons/joining/leader/admissions.ts";
+const PAIR = "src/add-ons/recovery/protocol/pair-step.ts";
+const TAKEOVER = "src/add-ons/recovery/member/takeover.ts";
 
 export const DEPLOY_MUTANTS: readonly Mutant[] = [
   {
@@ -196,6 +198,48 @@ export const DEPLOY_MUTANTS: readonly Mutant[] = [
     name: "deploy-trusts-record-url",
     breaks: "only a shared record says that failover is active",
     edits: [{ file: "src/add-ons/recovery/member/agreement.ts", from: "if (isProven)", to: "if (true)" }],
+  },
+  {
+    name: "deploy-pair-takes-over-early",
+    breaks: "a replica takes over only when its claim has won",
+    edits: [
+      { file: TAKEOVER, from: "if (written === undefined) return undefined;", to: "if (!written) return { term, index: last.index };" },
+    ],
+  },
+  {
+    name: "deploy-pair-ignores-position",
+    breaks: "an outdated replica does not take over",
+    edits: [{ file: PAIR, from: "reaches || pair.claimant === self", to: "pair.claimant === undefined || pair.claimant === self" }],
+  },
+  {
+    name: "deploy-pair-ignores-claim",
+    breaks: "only one replica claims a term",
+    edits: [{ file: PAIR, from: "claimant, term: term + 1, index: 0", to: "claimant, term, index: 0" }],
+  },
+  {
+    name: "deploy-pair-ignores-own-demotion",
+    breaks: "a replica that may have lost its vote does not take over",
+    edits: [{ file: "src/server/consensus/forced-demotion.ts", from: '(kind !== "update" && memberId === self)', to: "false" }],
+  },
+  {
+    name: "deploy-pair-uses-void-claim",
+    breaks: "an election voids a claim",
+    edits: [{ file: TAKEOVER, from: "claimed?.term !== driver.proposalTerm || claimed.index !== log.last", to: "!claimed" }],
+  },
+  {
+    name: "deploy-pair-keeps-unused-claim",
+    breaks: "a pair is protected again after an unused claim",
+    edits: [{ file: TAKEOVER, from: "driver.transferLeader(peer.id)", to: "void peer" }],
+  },
+  {
+    name: "deploy-pair-fails-over-outdated",
+    breaks: "an outdated replica waits for the other",
+    edits: [{ file: "src/add-ons/recovery/protocol/recovery-step.ts", from: "pair !== undefined && survivors", to: "false && survivors" }],
+  },
+  {
+    name: "deploy-pair-removes-absent",
+    breaks: "a returning replica keeps its store",
+    edits: [{ file: "src/add-ons/autopilot/decide.ts", from: "policy.keepsPair === true", to: "false" }],
   },
   {
     name: "deploy-liveness-reads",

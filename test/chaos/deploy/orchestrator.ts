@@ -9,6 +9,7 @@ import { blueGreen, dnsOutage, evict, rollback, rollingUpdate, scale, stopAll } 
 import { forcedMinority, forgottenCluster, founding, neighbour, partialDns, restoreEach, wipedFounder } from "./scenarios/identity.ts";
 import { blockingJobs, changingCron, drainingJobs, fullQuota, poisonJob } from "./scenarios/jobs.ts";
 import { lastingDisks } from "./scenarios/lasting-disks.ts";
+import { pair } from "./scenarios/pair.ts";
 import { slowRecovery } from "./scenarios/slow-recovery.ts";
 import { keptVoters } from "./scenarios/volumes.ts";
 import { Service } from "./service.ts";
@@ -54,8 +55,9 @@ const SCENARIOS = {
   "total-loss": { weight: 1, run: totalLoss },
   "backup-owner": { weight: 1, run: backupOwner },
   failover: { weight: 1, run: failover },
-  // Runs only with `--only`.
+  // These two run only with `--only`.
   "short-lease": { weight: 0, run: shortLease },
+  pair: { weight: 0, run: pair },
   "manual-recovery": { weight: 1, run: manualRecovery },
   "slow-recovery": { weight: 1, run: slowRecovery },
   "blocking-jobs": { weight: 1, run: blockingJobs },

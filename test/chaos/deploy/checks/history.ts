@@ -85,7 +85,9 @@ export class HistoryChecks {
     const other = this.#holder;
     const who = holder.container.host.name;
     if (holder.signal.aborted) return () => undefined;
-    if (other !== undefined && !other.container.dead && !other.signal.aborted) {
+    // A frozen holder runs no code, so its signal aborts only when it resumes.
+    const runs = other?.container.dead === false && other.container.blockedUntil <= this.#world.now;
+    if (runs && !other.signal.aborted) {
       this.#world.violate("D3", `${who} and ${other.container.host.name} both hold the lock`);
     }
     if (holder.token <= this.#token) this.#world.violate("D3", `${who} got the fencing token ${holder.token} after ${this.#token}`);

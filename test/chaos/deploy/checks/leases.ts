@@ -24,6 +24,8 @@ interface Bounds extends ExpiringKey {
 }
 
 export class LeaseChecks {
+  /** How far the wall clocks may drift from the monotonic ones. Only `ttlSeconds` depends on both. */
+  driftMs = 0;
   readonly #world: World;
   readonly #keys = new Map<string, Bounds>();
   /** The time with a leader, less the allowance for its restarts. */
@@ -59,7 +61,7 @@ export class LeaseChecks {
   /** A grant, put or keep-alive that was sent at `sentMs` has been acknowledged. */
   onAcknowledged(key: ExpiringKey, sentMs: number): void {
     const bounds = this.#keys.get(key.key) ?? { ...key, earliestMs: 0, latestMs: 0 };
-    bounds.earliestMs = Math.max(bounds.earliestMs, sentMs + key.ttlMs);
+    bounds.earliestMs = Math.max(bounds.earliestMs, sentMs + key.ttlMs - (key.lease === undefined ? this.driftMs : 0));
     this.#keys.set(key.key, bounds);
     this.onPossiblyRenewed(key);
   }

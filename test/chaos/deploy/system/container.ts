@@ -63,6 +63,7 @@ export class Container implements Process {
   blockedUntil = 0;
   parked: SimEvent[] = [];
   inputFirst = false;
+  #wallClock: MachineClock;
 
   constructor(world: World, host: Host) {
     this.index = world.count("containers");
@@ -74,10 +75,11 @@ export class Container implements Process {
     const clock = new MachineClock(world.scheduler, { startMs, rate: 1 });
     clock.jumpWall(world.now - startMs);
     this.machineClock = clock;
+    this.#wallClock = clock;
     const timers = new ProcessClock(world.scheduler, clock, this, this.random);
     this.clock = {
       monotonicMs: () => clock.monotonicMs() + this.#blockedMs,
-      wallMs: () => clock.wallMs() + this.#blockedMs,
+      wallMs: () => this.#wallClock.wallMs() + this.#blockedMs,
       timer: (ms, fn) => timers.timer(ms + this.#blockedMs, fn),
     };
     this.logger = machineLogger(world.isTraced ? (line) => world.trace(host.name, line) : undefined);
@@ -86,6 +88,12 @@ export class Container implements Process {
   /** The code after {@link block} still runs in the same event, but sees the later time. */
   get #blockedMs(): number {
     return Math.max(0, this.blockedUntil - this.world.now);
+  }
+
+  /** Changes the rate of the monotonic clock. A time server keeps the wall clock right. */
+  setClockRate(rate: number): void {
+    this.#wallClock = new MachineClock(this.world.scheduler, { startMs: this.world.now, rate: 1 });
+    this.machineClock.setRate(rate);
   }
 
   /** Computes without yielding to the event loop. */

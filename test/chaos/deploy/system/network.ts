@@ -10,6 +10,8 @@ export class Network {
   reusePercent = 0;
   /** With a proxy in front of the peers: its response if it cannot connect to one. */
   proxyStatus: number | undefined;
+  /** Loses the packets of one direction. */
+  drops: ((from: Host, to: Host) => boolean) | undefined;
   readonly #dice: Dice;
   readonly #hosts = new Map<string, Host>();
   /** In the order of their release. */
@@ -43,7 +45,7 @@ export class Network {
   /** The host that receives a packet, if any does. */
   route(from: Host, address: string): Host | undefined {
     const host = this.#hosts.get(address);
-    return host?.partition === from.partition ? host : undefined;
+    return host?.partition === from.partition && this.drops?.(from, host) !== true ? host : undefined;
   }
 }
 

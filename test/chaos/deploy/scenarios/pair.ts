@@ -1,0 +1,232 @@
+/**
+ * Two replicas with failover and lasting disks, under the usual application. Its checks require one
+ * history in real-time order, every acknowledged write, and both bounds of each lease.
+ */
+import { CLOCK_TOLERANCE_MS } from "../../../../src/server/background/quorum-clock.ts";
+import { DATA } from "../../sim/machine.ts";
+import { BackedService } from "../backed-service.ts";
+import { prints } from "../operator.ts";
+import type { Pod } from "../pod.ts";
+import type { Service } from "../service.ts";
+import { DEATHS } from "./faults.ts";
+import { secondService } from "./identity.ts";
+
+type Fault = (site: BackedService, lost: Pod, other: Pod) => Promise<void>;
+
+const TAKEOVER_MS = 5000;
+const GRACEFUL_MS = 1000;
+const VOLUME_TIMEOUT_MS = 20_000;
+/** Longer than the lease and the wait for volumes, after which a failover would begin. */
+const LONG_MS = 45_000;
+/** A fast clock would end leases early, which the checks do not excuse. */
+const CLOCK_RATES = [1, 1, 0.95, 0.8];
+const RANDOM_FAULTS = 4;
+
+const FAULTS: Readonly<Record<string, Fault>> = { crash, freeze, cutLink, loseBoth, loseBucketToo, stopDuringCut, strandClaim, turmoil };
+
+export async function pair(main: Service): Promise<void> {
+  const { world } = main;
+  const { dice } = world;
+  const mode = { failover: true, pauseWithoutBucket: dice.percent(70), recoveryVolumeTimeout: VOLUME_TIMEOUT_MS };
+  const site = new BackedService(secondService(main, { founders: 2, options: { backupUrl: "s3://backup", ephemeral: false, ...mode } }));
+  const { service } = site;
+  service.program = undefined;
+  service.leases.driftMs = CLOCK_TOLERANCE_MS;
+  site.losesResponses = false;
+  site.checks.forbidsClaim = "a pair needs no new generation";
+  await service.launch(await service.prepare(2));
+  const names = Object.keys(FAULTS);
+  for (const name of [...dice.shuffled(names), ...Array.from({ length: RANDOM_FAULTS }, () => dice.pick(names))]) {
+    await untilProtected(site);
+    for (const { container } of service.pods) container?.setClockRate(dice.pick(CLOCK_RATES));
+    await world.sleep(dice.below(6000));
+    const [lost, other] = dice.shuffled(service.pods) as [Pod, Pod];
+    world.trace("orchestrator", `== pair: ${name} of ${lost.name} ${JSON.stringify(mode)}`);
+    world.deploy = { ...world.deploy, scenario: name };
+    await service.disturb(() => (FAULTS[name] as Fault)(site, lost, other));
+    world.count(`faults of a pair: ${name}`);
+  }
+  await untilProtected(site);
+  await deploy(site);
+  for (const { name, volume } of service.pods) {
+    const kept = (await volume.disk.list(`${DATA}/member`))?.filter((one) => /^(kept|replaced)/.test(one)) ?? [];
+    if (kept.length > 0) world.violate("D35", `${name} has set its store aside as ${kept}`);
+  }
+  service.delete();
+}
+
+function untilProtected(site: BackedService): Promise<void> {
+  const { service } = site;
+  return site.until("the pair is not protected", () => {
+    const { pair: recorded, inSync } = site.record;
+    const hasVoters = service.pods.every(({ isReady, replica }) => isReady && replica?.server.state.confState.voters.length === 2);
+    return hasVoters && recorded !== undefined && recorded.claimant === undefined && inSync?.length === 2;
+  });
+}
+
+/** Each of the pods tries to write until one succeeds. Returns those that have. */
+async function writersAmong({ world }: BackedService, pods: readonly Pod[], withinMs: number): Promise<Pod[]> {
+  const [writers, endMs] = [new Set<Pod>(), world.now + withinMs];
+  for (; writers.size === 0 && world.now < endMs; await world.sleep(100)) {
+    for (const pod of pods) {
+      const client = pod.replica?.client;
+      pod.container?.spawn(() => Promise.allSettled([client?.put("probe", "", { timeoutMs: 1000 }).then(() => writers.add(pod))]));
+    }
+  }
+  return [...writers];
+}
+
+/** The permit of the in-sync replicas may let the first writes pass, so the later ones count too. */
+async function expectTakeover(site: BackedService, pods: readonly Pod[]): Promise<void> {
+  const { world } = site;
+  const startedMs = world.now;
+  await world.sleep(10);
+  const writers = await writersAmong(site, pods, TAKEOVER_MS);
+  world.count(`takeovers within ${Math.ceil((world.now - startedMs) / 500) / 2} s`);
+  await world.sleep(Math.max(0, startedMs + TAKEOVER_MS - 200 - world.now));
+  if (writers.length !== 1 || (await writersAmong(site, writers, 200)).length !== 1)
+    world.violate("D33", `${writers.length} replicas acknowledge writes ${TAKEOVER_MS} ms after the fault`);
+}
+
+async function expectNoWrites(site: BackedService, pod: Pod, durationMs: number, circumstance: string): Promise<void> {
+  if ((await writersAmong(site, [pod], durationMs)).length > 0) site.world.violate("D34", `${pod.name} writes, although ${circumstance}`);
+}
+
+const absence = ({ world }: BackedService): Promise<void> => world.sleep(world.dice.pick([0, 3000, LONG_MS]));
+
+async function crash(site: BackedService, lost: Pod, other: Pod): Promise<void> {
+  lost.kill(site.world.dice.pick(DEATHS));
+  await expectTakeover(site, [other]);
+  await absence(site);
+  lost.start();
+}
+
+async function freeze(site: BackedService, { container }: Pod, other: Pod): Promise<void> {
+  const { scheduler, dice } = site.world;
+  if (container !== undefined) scheduler.block(container, dice.pick([TAKEOVER_MS, 9000, LONG_MS]), dice.percent(50));
+  await expectTakeover(site, [other]);
+}
+
+/** Both reach the bucket, so both claim. */
+async function cutLink(site: BackedService, lost: Pod, other: Pod): Promise<void> {
+  const { network, dice } = site.world;
+  const isOneWay = dice.percent(60);
+  network.drops = (from, to) => (from === lost && to === other) || (!isOneWay && from === other && to === lost);
+  await expectTakeover(site, [lost, other]);
+  await absence(site);
+  network.drops = undefined;
+}
+
+/** The survivor writes alone, and is lost too. */
+async function loseBoth(site: BackedService, lost: Pod, other: Pod): Promise<void> {
+  const { world } = site;
+  if (world.dice.percent(30)) await lost.stop();
+  else lost.kill(world.dice.pick(DEATHS));
+  await expectTakeover(site, [other]);
+  await world.sleep(world.dice.below(3000));
+  other.kill(world.dice.pick(DEATHS));
+  lost.start();
+  await world.sleep(LONG_MS);
+  if (lost.replica !== undefined || !prints(lost, "recover"))
+    world.violate("D34", `the outdated replica does not wait: ${lost.describe()}`);
+  other.start();
+}
+
+async function loseBucketToo(site: BackedService, lost: Pod, other: Pod): Promise<void> {
+  const { world } = site;
+  const fate = world.dice.pick(["rejected", "hung"] as const);
+  site.outage = () => fate;
+  lost.kill(world.dice.pick(DEATHS));
+  await world.sleep(100);
+  await expectNoWrites(site, other, world.dice.pick([8000, LONG_MS]), "the other replica and the bucket are down");
+  site.outage = () => undefined;
+  if ((await writersAmong(site, [other], 20_000)).length === 0) world.violate("D33", "the bucket is back, but the survivor does not write");
+  lost.start();
+}
+
+/**
+ * A closing replica has its own demotion in its log, but does not learn that it is committed. The
+ * other one serves alone, and cannot record that. The first then crashes, and returns with the bucket.
+ */
+async function stopDuringCut(site: BackedService): Promise<void> {
+  const { world, service } = site;
+  const leader = service.leader as Pod;
+  const closing = service.pods.find((pod) => pod !== leader) as Pod;
+  const isAlone = (): boolean => leader.replica?.server.state.confState.voters.length === 1;
+  site.outage = (host) => (host === leader && isAlone() ? "rejected" : undefined);
+  world.network.drops = (from, to) => from === leader && to === closing && isAlone();
+  const stopping = closing.stop();
+  await site.until("the closing replica keeps its vote", isAlone);
+  closing.kill("power-loss");
+  await stopping;
+  closing.start();
+  await world.sleep(15_000);
+  if (closing.replica !== undefined) world.violate("D34", "a replica has taken over, although the other one has demoted it");
+  site.outage = () => undefined;
+  world.network.drops = undefined;
+}
+
+/** A claim takes effect, but its replica learns that only when the link is back. */
+async function strandClaim(site: BackedService, lost: Pod, other: Pod): Promise<void> {
+  const { world, bucket } = site;
+  const { dice, network } = world;
+  site.outage = (host) => (host === lost ? "rejected" : undefined);
+  bucket.latencyMs = dice.pick([300, 1500, 3000]);
+  network.drops = (from, to) => from === lost && to === other;
+  await site.until("no replica claims", () => site.record.pair?.claimant !== undefined);
+  if (other.container !== undefined) world.scheduler.block(other.container, dice.below(8000), dice.percent(50));
+  site.outage = () => undefined;
+  await world.sleep(dice.below(8000));
+  network.drops = undefined;
+  await world.sleep(dice.below(3000));
+  bucket.latencyMs = 0;
+}
+
+/** Short faults of all kinds overlap, beside a bucket that is slow, fails and applies writes late. */
+async function turmoil(site: BackedService): Promise<void> {
+  const { world, service, bucket } = site;
+  const { dice, network } = world;
+  site.isFlaky = true;
+  for (let step = 0; step < 25; step++) {
+    const [one, other] = dice.shuffled(service.pods) as [Pod, Pod];
+    const action = dice.weighted({ cut: 5, heal: 6, pause: 3, restart: 2, slow: 3 });
+    if (action === "cut")
+      network.drops = dice.percent(50)
+        ? (from, to) => from === one && to === other
+        : (from, to) => from !== to && service.pods.includes(to as Pod);
+    else if (action === "heal") network.drops = undefined;
+    else if (action === "slow") bucket.latencyMs = dice.pick([0, 0, 400, 1500]);
+    else if (action === "pause" && one.container !== undefined) world.scheduler.block(one.container, dice.below(5000), dice.percent(50));
+    else if (action === "restart") {
+      one.kill(dice.pick(DEATHS));
+      one.start();
+    }
+    await world.sleep(dice.below(4000));
+  }
+  site.isFlaky = false;
+  network.drops = undefined;
+  bucket.latencyMs = 0;
+}
+
+/** Each replica stops as soon as the other is ready. */
+async function deploy(site: BackedService): Promise<void> {
+  const { world, service } = site;
+  world.deploy = { ...world.deploy, scenario: "deploy of a pair" };
+  for (const { container } of service.pods) container?.setClockRate(1);
+  // The application's checks attribute a lost lease to a fault for this long.
+  await service.disturb(() => world.sleep(10_000));
+  for (const stopped of world.dice.shuffled(service.pods)) {
+    const writer = service.pods.find((pod) => pod !== stopped) as Pod;
+    const stopping = stopped.stop();
+    await writer.run(async (container) => {
+      for (const endMs = world.now + 6000; world.now < endMs; await container.sleep(30)) {
+        const sentMs = world.now;
+        await writer.replica?.client.put("probe", "");
+        if (world.now - sentMs > GRACEFUL_MS) world.violate("D33", `a write took ${world.now - sentMs} ms during a graceful stop`);
+      }
+    });
+    await stopping;
+    await service.launch([stopped]);
+  }
+  await untilProtected(site);
+}
