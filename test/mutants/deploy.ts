@@ -229,7 +229,7 @@ export const DEPLOY_MUTANTS: readonly Mutant[] = [
   {
     name: "deploy-pair-keeps-unused-claim",
     breaks: "a pair is protected again after an unused claim",
-    edits: [{ file: TAKEOVER, from: "driver.transferLeader(peer.id)", to: "void peer" }],
+    edits: [{ file: TAKEOVER, from: "driver.transferLeader(peer)", to: "void peer" }],
   },
   {
     name: "deploy-pair-fails-over-outdated",

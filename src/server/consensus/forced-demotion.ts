@@ -6,16 +6,19 @@
  * log. No real leader can have that term, because it would need this member's vote. The WAL, the
  * apply loop and the other member then treat the entry like any other.
  */
-import { encodeMemberChange } from "../../api/member-change.ts";
+import { encodeMemberChange, type MemberRecord } from "../../api/member-change.ts";
 import { assert } from "../../base/assert.ts";
 import type { LogIndex, MemberId } from "../../base/ids.ts";
 import { ConfChangeDecodeError, type ConfState, decodeConfChange, type Entry, encodeConfChange, type LogView } from "../../raft/index.ts";
-import type { Membership } from "../state/membership.ts";
 import type { RaftDriver } from "./raft-driver.ts";
 
 export interface Voter {
   readonly memberId: MemberId;
-  readonly state: { readonly appliedIndex: LogIndex; readonly confState: ConfState; readonly membership: Pick<Membership, "get"> };
+  readonly state: {
+    readonly appliedIndex: LogIndex;
+    readonly confState: ConfState;
+    readonly membership: { get(id: MemberId): MemberRecord | undefined };
+  };
   readonly consensus: { readonly log: LogView; readonly driver: Pick<RaftDriver, "proposalTerm" | "step" | "reportEnded"> };
 }
 
