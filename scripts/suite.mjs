@@ -26,6 +26,10 @@ const { args, options, isolated } = chooseProgram("suite", {
     about: "destroys some or all machines of examples/service, with a real S3 server and under load",
     args: typescript("test/suites/examples/disasters/main.ts"),
   },
+  pair: {
+    about: "loses either of two machines, with a real S3 server, under load and under Kubernetes",
+    args: typescript("test/suites/pair/main.ts"),
+  },
   defaults: {
     about: "runs the production program and a default client through compactions, a deploy and a lost disk",
     args: typescript("test/suites/defaults/main.ts"),

@@ -3,7 +3,7 @@
  * worst, then everything is healed and judged.
  */
 import * as api from "../../src/api/index.ts";
-import type { Member, ProcessCluster } from "../support/process-cluster.ts";
+import type { Endpoint } from "../support/process-cluster.ts";
 import { eventually } from "../support/waiting.ts";
 import { checkConcatenation, checkWatchStream } from "../support/watch-checker.ts";
 import { checkHistory } from "./check-history.ts";
@@ -11,6 +11,19 @@ import type { Operation } from "./history.ts";
 import { checkHashes, type MemberHash, mergeEvents } from "./same-everywhere.ts";
 import { WatchRecorder } from "./watch-recorder.ts";
 import { Workload, type WorkloadOptions } from "./workload.ts";
+
+interface Member {
+  readonly name: string;
+  readonly endpoint: Endpoint;
+}
+
+/** A `ProcessCluster`, or other members that serve the JSON API. */
+interface Cluster {
+  readonly list: readonly Member[];
+  readonly running: readonly Member[];
+  untilServing(deadlineMs: number): Promise<void>;
+  call(member: Member, path: string, body: unknown): Promise<string>;
+}
 
 export interface LoadOptions extends Omit<WorkloadOptions, "endpoint"> {
   readonly endpoint?: WorkloadOptions["endpoint"];
@@ -36,12 +49,12 @@ export interface Verdict {
 }
 
 export class Load {
-  readonly #cluster: ProcessCluster;
+  readonly #cluster: Cluster;
   readonly workload: Workload;
   readonly recorders: WatchRecorder[] = [];
   readonly #options: LoadOptions;
 
-  constructor(cluster: ProcessCluster, options: LoadOptions) {
+  constructor(cluster: Cluster, options: LoadOptions) {
     this.#cluster = cluster;
     this.#options = options;
     for (const member of options.watched ?? cluster.list) this.watch(member);

@@ -14,6 +14,8 @@ import { secondService } from "./identity.ts";
 type Fault = (site: BackedService, lost: Pod, other: Pod) => Promise<void>;
 
 const TAKEOVER_MS = 5000;
+/** With the model's own latency, the 300 ms for which the guide states its times. */
+const LATENCY_MS = 260;
 const GRACEFUL_MS = 1000;
 const VOLUME_TIMEOUT_MS = 20_000;
 /** Longer than the lease and the wait for volumes, after which a failover would begin. */
@@ -39,6 +41,7 @@ export async function pair(main: Service): Promise<void> {
   for (const name of [...dice.shuffled(names), ...Array.from({ length: RANDOM_FAULTS }, () => dice.pick(names))]) {
     await untilProtected(site);
     for (const { container } of service.pods) container?.setClockRate(dice.pick(CLOCK_RATES));
+    site.bucket.latencyMs = dice.pick([0, 0, LATENCY_MS]);
     await world.sleep(dice.below(6000));
     const [lost, other] = dice.shuffled(service.pods) as [Pod, Pod];
     world.trace("orchestrator", `== pair: ${name} of ${lost.name} ${JSON.stringify(mode)}`);
