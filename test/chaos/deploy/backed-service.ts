@@ -36,6 +36,8 @@ export class BackedService {
   hasProof = false;
   /** Called with the pod whose claim has just taken effect. */
   onClaim: ((pod: Pod) => void) | undefined;
+  /** The pod of a pair that has last claimed a takeover, which needs no new generation. */
+  takenOverBy: Pod | undefined;
   readonly #servedMs = new WeakMap<Host, number>();
 
   constructor(service: Service) {
@@ -182,7 +184,8 @@ export class BackedService {
   /** Returns true to lose the response. */
   #onRecord(text: string, previous: string | undefined): boolean {
     const { world, service } = this;
-    const { generation, peerUrls } = JSON.parse(text);
+    const { generation, peerUrls, pair } = JSON.parse(text);
+    if (pair?.claimant !== undefined) this.takenOverBy = service.pods.find(({ replica }) => replica?.id === pair.claimant);
     // `init` writes a record without a generation.
     const isClaim = generation?.cluster.includes("-") === false && previous?.includes(generation.cluster) !== true;
     if (!isClaim) return this.losesResponses && this.bucket.latencyMs === 0 && world.dice.percent(3);

@@ -147,16 +147,18 @@ async function loseFounder(site: BackedService): Promise<void> {
   site.onClaim = (pod) => {
     founder ??= pod;
   };
+  site.takenOverBy = undefined;
+  const winner = (): Pod | undefined => founder ?? site.takenOverBy;
   const lost = dice.shuffled(service.pods).slice(site.hasFailover ? dice.below(2) : 0);
   for (const pod of lost) pod.delete(dice.pick(DEATHS));
   for (const _ of lost) site.start();
   if (!site.hasFailover) await site.recoverAtUrl();
   site.isFlaky = true;
   const calmMs = world.now + dice.below(LONG_MS);
-  await site.until("time stands still", () => founder !== undefined || world.now > calmMs);
+  await site.until("time stands still", () => winner() !== undefined || world.now > calmMs);
   site.isFlaky = false;
-  await site.until("no replica claims a generation", () => founder !== undefined);
-  const pod = founder as unknown as Pod;
+  await site.until("no replica claims a generation", () => winner() !== undefined);
+  const pod = winner() as Pod;
   // A survivor restarts first.
   await world.sleep(dice.below(200) + (pod.replica === undefined ? 0 : dice.pick([0, 1000, 1000])));
   pod.kill(dice.pick(DEATHS));

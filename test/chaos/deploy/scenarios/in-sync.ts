@@ -59,7 +59,8 @@ async function restartSurvivor(site: BackedService): Promise<void> {
   const { world, service, checks } = site;
   const survivor = world.dice.pick(service.pods);
   for (const pod of service.pods) if (pod !== survivor) pod.delete("power-loss");
-  for (let restarts = 0; checks.claims === 0; restarts++) {
+  site.takenOverBy = undefined;
+  for (let restarts = 0; checks.claims === 0 && site.takenOverBy === undefined; restarts++) {
     if (restarts === 4) world.violate("D5", "restarts keep a survivor from failing over");
     await world.sleep(world.dice.between(20_000, 28_000));
     survivor.kill("kill");
