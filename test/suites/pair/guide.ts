@@ -27,10 +27,10 @@ export async function followGuide(pair: Pair): Promise<void> {
   await first.run(["bash", "-ec", prepare], env).succeeds();
   copyFileSync(join(first.home, "cluster.secret"), join(second.home, "cluster.secret"));
   for (const host of pair.list) start(host);
-  await untilPrinted(first, doctor, /Failure tolerance +1/);
+  await untilPrinted(first, doctor, /Failure tolerance: +1/);
 
   await first.process?.kill();
-  await untilPrinted(second, "holdfastctl --data-dir .data put written alone", /^OK$/m);
+  await untilPrinted(second, "holdfastctl --cluster-secret-file cluster.secret put written alone", /^OK$/m);
   await untilPrinted(second, doctor, /The pair runs unprotected/);
 
   await second.process?.kill();
@@ -38,7 +38,7 @@ export async function followGuide(pair: Pair): Promise<void> {
   await first.process?.prints("may have continued alone", 120_000);
   await first.run(["bash", "-ec", `${recover.trim()} --yes`], env).succeeds();
   start(second);
-  await untilPrinted(first, doctor, /Failure tolerance +1/);
+  await untilPrinted(first, doctor, /Failure tolerance: +1/);
   assert.equal((await pair.bucket.record())?.generation.number, 2);
 }
 

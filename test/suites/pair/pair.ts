@@ -97,6 +97,8 @@ export class Pair {
       ...[`--name=${host.name}`, "--data-dir=.data", "--insecure", `--backup-url=${this.bucket.url}`, "--failover", ...this.flags],
       ...["--listen-peer-urls=http://0.0.0.0:2380", `--initial-advertise-peer-urls=${peerUrl(host)}`],
       ...[`--listen-client-urls=${host.url}`, `--advertise-client-urls=${host.url}`],
+      // 0.10.0 requires it for failover.
+      ...(checkout === ROOT ? [] : ["--backup-restore=auto"]),
     ];
     host.serve([process.execPath, join(checkout, "dist/cli/holdfast.cjs"), "join", this.list.map(peerUrl).join(), ...flags]);
   }
