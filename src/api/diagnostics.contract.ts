@@ -209,7 +209,7 @@ export interface RecoveryState {
 }
 
 export interface PairState {
-  /** Why the loss of a machine could stop the pair, or lose writes. Undefined while it is protected. */
+  /** Why the loss of a machine could stop the pair or lose writes. Undefined if it is protected. */
   readonly risk?: string | undefined;
 }
 

@@ -118,7 +118,7 @@ function manageLearners({ members, applicants }: Observation, policy: Policy): S
     const needsPlace = holder?.isLearner === true || learners.length >= policy.maxLearners;
     if (obstacle !== undefined && needsPlace) return removal(obstacle, `${applicant.name} is waiting for its place`);
   }
-  // As a member it needs no new copy of the store, and the cluster record keeps it from failing over.
+  // As a member, it needs no new copy of the store, and the record keeps it from failing over.
   if (policy.keepsPair === true && members.length === 2 && dead[0]?.isDemoted === true) return undefined;
   return dead[0] !== undefined && policy.minVoters > 0 ? removal(dead[0], "it is a learner") : undefined;
 }

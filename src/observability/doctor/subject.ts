@@ -38,7 +38,7 @@ export function namesOf(members: readonly MemberReport[]): string {
   return names.length < 2 ? names.join("") : `${names.slice(0, -1).join(", ")} and ${names.at(-1)}`;
 }
 
-/** Undefined unless two replicas run with failover and lasting disks. A risk that either reports counts. */
+/** Undefined unless the members are a pair. A risk that either of them reports counts. */
 export function pairOf(members: readonly MemberReport[]): PairState | undefined {
   const states = members.flatMap(({ vitals }) => vitals?.recovery?.pair ?? []);
   return states.find(({ risk }) => risk !== undefined) ?? states[0];

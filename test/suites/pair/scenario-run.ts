@@ -1,4 +1,4 @@
-/** `scenario-run NAME DIRECTORY RELEASED` runs one scenario, in the namespaces that main.ts makes. */
+/** `scenario-run NAME DIRECTORY RELEASED` runs one scenario, in the namespaces of main.ts. */
 import assert from "node:assert/strict";
 import { startBucket } from "../examples/disasters/bucket.ts";
 import { namedMachines } from "../examples/machines.ts";

@@ -1,4 +1,4 @@
-/** The scenarios of the suite. They print their times, and assert only what must hold on any machine. */
+/** The scenarios print their times, and assert only what must hold on any machine. */
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
 import { readdirSync } from "node:fs";

@@ -68,7 +68,7 @@ export interface Policy {
   readonly minVoters: number;
   /** `minVoters` is the default of `joinCluster`, which yields to lasting disks. */
   readonly impliesMinVoters?: boolean | undefined;
-  /** The leader runs with failover and a lasting disk, so the other replica of a pair will return. */
+  /** The leader has failover and a lasting disk, so the other replica of a pair will return. */
   readonly keepsPair?: boolean | undefined;
   /** Odd. It applies to clusters with replicas. */
   readonly maxVoters: number;

@@ -1,6 +1,6 @@
 /**
- * Watches the other replica of a pair, and takes over when it is lost. protocol/pair-step.ts has the
- * rules. The times here only decide when a replica tries: a takeover is safe at any moment.
+ * Watches the other replica of a pair, and takes over when it is lost. protocol/pair-step.ts has
+ * the rules. The times here only decide when a replica tries: a takeover is safe at any moment.
  */
 import type { PairState } from "../../../api/diagnostics.contract.ts";
 import * as api from "../../../api/index.ts";
@@ -74,7 +74,7 @@ export class Takeover {
     return isSilent || this.#leaderlessTicks >= LEADERLESS_TICKS;
   }
 
-  /** A claim keeps the other replica from taking over, so only a member that can serve makes one. */
+  /** A claim blocks the other replica, so only a member that can serve makes one. */
   get #isFit(): boolean {
     const { consensus, state, quarantine, shutdown, memberId } = this.#member;
     const isCorrupt = state.alarms.list(api.AlarmType.CORRUPT).some((alarm) => alarm.memberId === memberId);

@@ -1,6 +1,6 @@
 /**
- * Decides when one replica of a pair may take over, and what heartbeats record about the pair. These
- * are pure functions. A pair is a cluster of two replicas with failover and lasting disks.
+ * Decides when one replica of a pair may take over, and what heartbeats record about the pair.
+ * These are pure functions. A pair is a cluster of two replicas with failover and lasting disks.
  *
  * The promise: while both vote, the loss of either loses no acknowledged write, and at most one of
  * them acknowledges writes or linearizable reads.

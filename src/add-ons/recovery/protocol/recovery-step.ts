@@ -10,8 +10,8 @@
  *   Other survivors recover only if the replicas without data could restore by themselves.
  * - Replicas without that data restore only on proof: the cluster had failover, or it has offered
  *   the record (`isOnOffer`). A silent cluster may be serving without its bucket.
- * - One replica of a pair does not fail over by itself. It takes over (pair-step.ts), or it may lack
- *   the writes that the other has acknowledged alone.
+ * - One replica of a pair does not fail over by itself. It takes over (pair-step.ts), or it may
+ *   lack the writes that the other has acknowledged alone.
  * - The source is the newest state, by generation and then by log position.
  *
  * A listed survivor withdraws when the record has been stale for its lease since it lost its

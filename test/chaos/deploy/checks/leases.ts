@@ -24,7 +24,7 @@ interface Bounds extends ExpiringKey {
 }
 
 export class LeaseChecks {
-  /** How far the wall clocks may drift from the monotonic ones. Only `ttlSeconds` depends on both. */
+  /** How far the wall clocks drift from the monotonic ones. Only `ttlSeconds` uses both. */
   driftMs = 0;
   readonly #world: World;
   readonly #keys = new Map<string, Bounds>();

@@ -8,6 +8,7 @@ import { BackedService } from "../backed-service.ts";
 import { prints } from "../operator.ts";
 import type { Pod } from "../pod.ts";
 import type { Service } from "../service.ts";
+import type { Container, Host } from "../system/container.ts";
 import { DEATHS } from "./faults.ts";
 import { secondService } from "./identity.ts";
 
@@ -22,9 +23,9 @@ const VOLUME_TIMEOUT_MS = 20_000;
 const LONG_MS = 45_000;
 /** A fast clock would end leases early, which the checks do not excuse. */
 const CLOCK_RATES = [1, 1, 0.95, 0.8];
-const RANDOM_FAULTS = 4;
+const RANDOM_FAULTS = 2;
 
-const FAULTS: Readonly<Record<string, Fault>> = { crash, freeze, cutLink, loseBoth, loseBucketToo, stopDuringCut, strandClaim, turmoil };
+const FAULTS: Readonly<Record<string, Fault>> = { crash, freeze, cutLink, loseBoth, loseBucketToo, stopDuringCut, strandClaim, outrunClaim, wakeDuringClaim, turmoil };
 
 export async function pair(main: Service): Promise<void> {
   const { world } = main;
@@ -79,7 +80,7 @@ async function writersAmong({ world }: BackedService, pods: readonly Pod[], with
   return [...writers];
 }
 
-/** The permit of the in-sync replicas may let the first writes pass, so the later ones count too. */
+/** Writes may resume and then wait for the list of in-sync replicas, so a later one counts too. */
 async function expectTakeover(site: BackedService, pods: readonly Pod[]): Promise<void> {
   const { world } = site;
   const startedMs = world.now;
@@ -149,7 +150,7 @@ async function loseBucketToo(site: BackedService, lost: Pod, other: Pod): Promis
 
 /**
  * A closing replica has its own demotion in its log, but does not learn that it is committed. The
- * other one serves alone, and cannot record that. The first then crashes, and returns with the bucket.
+ * other one serves alone, and cannot record that. The first then crashes, and restarts.
  */
 async function stopDuringCut(site: BackedService): Promise<void> {
   const { world, service } = site;
@@ -185,7 +186,34 @@ async function strandClaim(site: BackedService, lost: Pod, other: Pod): Promise<
   bucket.latencyMs = 0;
 }
 
-/** Short faults of all kinds overlap, beside a bucket that is slow, fails and applies writes late. */
+/** While a claim is on its way, the link returns for one election. The other replica then claims. */
+async function outrunClaim(site: BackedService, slow: Pod, other: Pod): Promise<void> {
+  const { world, service, bucket } = site;
+  const cut = (from: Host, to: Host): boolean => from !== to && [slow, other].includes(to as Pod);
+  site.outage = (host) => (host === other ? "rejected" : undefined);
+  bucket.latencyMs = 9000;
+  world.network.drops = cut;
+  await world.sleep(12_000);
+  world.network.drops = undefined;
+  await site.until("the pair has no leader", () => service.leader !== undefined);
+  await world.sleep(100);
+  world.network.drops = cut;
+  await world.sleep(9000);
+  bucket.latencyMs = 0;
+  site.outage = () => undefined;
+  await world.sleep(8000);
+  world.network.drops = undefined;
+}
+
+/** The leader resumes in its term while a claim is on its way, so that the claim stays unused. */
+async function wakeDuringClaim({ world, service, bucket }: BackedService): Promise<void> {
+  bucket.latencyMs = 2000;
+  world.scheduler.block(service.leader?.container as Container, 5000, true);
+  await world.sleep(10_000);
+  bucket.latencyMs = 0;
+}
+
+/** Short faults of all kinds overlap, beside a bucket that fails and applies writes late. */
 async function turmoil(site: BackedService): Promise<void> {
   const { world, service, bucket } = site;
   const { dice, network } = world;
