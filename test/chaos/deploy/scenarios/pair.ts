@@ -25,7 +25,18 @@ const LONG_MS = 45_000;
 const CLOCK_RATES = [1, 1, 0.95, 0.8];
 const RANDOM_FAULTS = 2;
 
-const FAULTS: Readonly<Record<string, Fault>> = { crash, freeze, cutLink, loseBoth, loseBucketToo, stopDuringCut, strandClaim, outrunClaim, wakeDuringClaim, turmoil };
+const FAULTS: Readonly<Record<string, Fault>> = {
+  crash,
+  freeze,
+  cutLink,
+  loseBoth,
+  loseBucketToo,
+  stopDuringCut,
+  strandClaim,
+  outrunClaim,
+  wakeDuringClaim,
+  turmoil,
+};
 
 export async function pair(main: Service): Promise<void> {
   const { world } = main;
@@ -96,12 +107,11 @@ async function expectNoWrites(site: BackedService, pod: Pod, durationMs: number,
   if ((await writersAmong(site, [pod], durationMs)).length > 0) site.world.violate("D34", `${pod.name} writes, although ${circumstance}`);
 }
 
-const absence = ({ world }: BackedService): Promise<void> => world.sleep(world.dice.pick([0, 3000, LONG_MS]));
-
+/** It stays away for longer than autopilot keeps another dead replica. */
 async function crash(site: BackedService, lost: Pod, other: Pod): Promise<void> {
   lost.kill(site.world.dice.pick(DEATHS));
   await expectTakeover(site, [other]);
-  await absence(site);
+  await site.world.sleep(LONG_MS);
   lost.start();
 }
 
@@ -117,7 +127,7 @@ async function cutLink(site: BackedService, lost: Pod, other: Pod): Promise<void
   const isOneWay = dice.percent(60);
   network.drops = (from, to) => (from === lost && to === other) || (!isOneWay && from === other && to === lost);
   await expectTakeover(site, [lost, other]);
-  await absence(site);
+  await site.world.sleep(dice.pick([0, 3000, LONG_MS]));
   network.drops = undefined;
 }
 
