@@ -16,6 +16,8 @@ interface Holder {
   readonly signal: AbortSignal;
 }
 
+const RESUME_MS = 1;
+
 export class HistoryChecks {
   readonly #world: World;
   readonly #service: string;
@@ -23,6 +25,7 @@ export class HistoryChecks {
   #revision = 0;
   readonly #keys = new Map<string, KeyState>();
   readonly #putsSent = new Map<string, number>();
+  readonly #released = new WeakSet<Holder>();
   #holder: Holder | undefined;
   #token = 0;
 
@@ -85,15 +88,19 @@ export class HistoryChecks {
     const other = this.#holder;
     const who = holder.container.host.name;
     if (holder.signal.aborted) return () => undefined;
-    // A frozen holder runs no code, so its signal aborts only when it resumes.
-    const runs = other?.container.dead === false && other.container.blockedUntil <= this.#world.now;
-    if (runs && !other.signal.aborted) {
-      this.#world.violate("D3", `${who} and ${other.container.host.name} both hold the lock`);
-    }
+    const requireAborted = (): void => {
+      if (other?.container.dead === false && !other.signal.aborted && !this.#released.has(other))
+        this.#world.violate("D3", `${who} and ${other.container.host.name} both hold the lock`);
+    };
+    // A frozen holder runs no code, so its signal aborts only with the timers that run when it resumes.
+    const frozenMs = (other?.container.blockedUntil ?? 0) - this.#world.now;
+    if (frozenMs > 0) other?.container.after(frozenMs + RESUME_MS, requireAborted);
+    else requireAborted();
     if (holder.token <= this.#token) this.#world.violate("D3", `${who} got the fencing token ${holder.token} after ${this.#token}`);
     this.#holder = holder;
     this.#token = holder.token;
     return () => {
+      this.#released.add(holder);
       if (this.#holder === holder) this.#holder = undefined;
     };
   }
