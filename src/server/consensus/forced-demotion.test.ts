@@ -27,7 +27,7 @@ function followerWith(tail: readonly Pick<Entry, "type" | "data">[], voters = [S
   return {
     raft,
     memberId: SELF,
-    state: { appliedIndex: 1, confState, membership: { get: () => OTHER_RECORD } },
+    state: { appliedIndex: 1, confState, inSync: { complete: ["1", "2"] }, membership: { get: () => OTHER_RECORD } },
     consensus: { log: raft.log, driver },
   };
 }

@@ -8,8 +8,9 @@
  */
 import { encodeMemberChange, type MemberRecord } from "../../api/member-change.ts";
 import { assert } from "../../base/assert.ts";
-import type { LogIndex, MemberId } from "../../base/ids.ts";
+import { hexId, type LogIndex, type MemberId } from "../../base/ids.ts";
 import { ConfChangeDecodeError, type ConfState, decodeConfChange, type Entry, encodeConfChange, type LogView } from "../../raft/index.ts";
+import type { InSyncChange } from "../state/in-sync-list.ts";
 import type { RaftDriver } from "./raft-driver.ts";
 
 export interface Voter {
@@ -17,6 +18,7 @@ export interface Voter {
   readonly state: {
     readonly appliedIndex: LogIndex;
     readonly confState: ConfState;
+    readonly inSync: Pick<InSyncChange, "complete"> | undefined;
     readonly membership: { get(id: MemberId): MemberRecord | undefined };
   };
   readonly consensus: { readonly log: LogView; readonly driver: Pick<RaftDriver, "proposalTerm" | "step" | "reportEnded"> };
@@ -25,12 +27,14 @@ export interface Voter {
 const SCAN_BYTES = 1024 * 1024;
 
 /**
- * Whether it is one of two voters, and no later configuration in its log has a quorum without it.
- * Its log then has every committed entry. An unapplied change counts, because it may be committed.
+ * Whether it is one of two voters, has all that earlier voters committed, and no later configuration
+ * in its log has a quorum without it. Its log then has every committed entry. An unapplied change
+ * counts, because it may be committed.
  */
 export function isInEveryQuorum({ memberId, state, consensus: { log } }: Voter): boolean {
   const { voters, votersOutgoing } = state.confState;
   if (voters.length !== 2 || !voters.includes(memberId) || votersOutgoing.length > 0) return false;
+  if (state.inSync?.complete?.includes(hexId(memberId)) !== true) return false;
   for (let from = state.appliedIndex + 1; from <= log.last;) {
     const entries = log.slice(from, log.last + 1, SCAN_BYTES);
     // Undefined while a snapshot is being installed.

@@ -21,7 +21,7 @@ import { BackendBrokenError, openRow, sealRow } from "./checked-row.ts";
 import { DEADLINE_ROWS, deadlineRow, deadlineRowKey, decodeDeadlineRow } from "./deadline-rows.ts";
 import { decodeRulesEnd, ETCD_RULES_ROW, isOutdated, rulesEndRow } from "./etcd-rules.ts";
 import { IN_SYNC_LIST, STORED_DEADLINES } from "./format-level.ts";
-import { decodeInSyncRow, type InSyncList, inSyncRow } from "./in-sync-list.ts";
+import { afterListChange, afterVoterChange, decodeInSyncRow, type InSyncList, idsOf, inSyncRow } from "./in-sync-list.ts";
 import { type FoundIndex, findIndex, type IndexPlace, removeIndex } from "./index-file.ts";
 import { LinkList } from "./link-list.ts";
 import { MEMBER_ROWS, Membership } from "./membership.ts";
@@ -234,6 +234,9 @@ export class State {
   }
 
   setConfState(confState: ConfState): void {
+    const [{ inSync }, before] = [this, this.confState.voters];
+    if (inSync !== undefined && idsOf(before).join() !== idsOf(confState.voters).join())
+      this.#storeInSync(afterVoterChange(inSync, before, confState.voters));
     this.confState = confState;
     this.membership.follow(confState);
     this.writer.batch.put(CONF_STATE_KEY, encodeConfState(confState));
@@ -263,7 +266,10 @@ export class State {
 
   /** Does nothing if the level was lowered after the entry was proposed. */
   setInSync(list: InSyncList): void {
-    if (!this.storesInSync) return;
+    if (this.storesInSync) this.#storeInSync(afterListChange(this.#inSync, list, this.confState.voters));
+  }
+
+  #storeInSync(list: InSyncList): void {
     this.#inSync = list;
     this.writer.batch.put(...inSyncRow(list));
   }

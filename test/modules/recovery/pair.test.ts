@@ -1,9 +1,12 @@
 /** Two replicas with failover and lasting disks, with real members, files and tools. */
 import { readdirSync } from "node:fs";
-import { expect, it } from "vitest";
+import { expect, it, onTestFinished, vi } from "vitest";
 import type { JoinConfig, Replica } from "../../../src/index.ts";
 import { diagnose } from "../../../src/observability/doctor/diagnose.ts";
-import { eventually } from "../../support/waiting.ts";
+import { decodeConfChange, type Entry } from "../../../src/raft/index.ts";
+import { RaftDriver } from "../../../src/server/consensus/raft-driver.ts";
+import { ApplyLoop } from "../../../src/server/state/apply-loop.ts";
+import { eventually, sleep } from "../../support/waiting.ts";
 import { Deployment, LONG, read } from "../embed/deployment.ts";
 import { backupIn, crash, FAILOVER, findingsOf, recordIn, recover, setBucket, untilFailoverIs, untilRecovered } from "./support.ts";
 
@@ -27,6 +30,11 @@ async function deployed(settings: (at: number) => JoinConfig = () => ({})) {
 
 function untilProtected({ server }: Replica): Promise<unknown> {
   return eventually("the pair is protected", async () => diagnose(await server.serviceCore.report({})).failureTolerance === 1);
+}
+
+function isPromotion({ type, data }: Entry): boolean {
+  const change = type === "conf-change" ? decodeConfChange(data) : undefined;
+  return !Error.isError(change) && change?.steps[0]?.kind === "add-voter";
 }
 
 function untilMetricIs(value: number, { metrics }: Replica): Promise<unknown> {
@@ -60,6 +68,66 @@ it("continues in the same cluster when either replica crashes, with its history,
   expect(await returned.client.get("k")).toMatchObject({ value: "2", lease: lease.id });
   expect(await returned.client.get("k", { revision })).toMatchObject({ value: "1" });
   expect(readdirSync(`${deployment.dataDir(placeOf(first))}/member`).join()).not.toMatch(/kept|replaced/);
+});
+
+it("keeps a replica from taking over whose promotion the leader has applied late", LONG, async () => {
+  const { replicas, restart } = await deployed();
+  const [leader, lost] = replicas;
+  await untilProtected(leader);
+  await crash(lost);
+  await leader.client.put("k", "alone", PATIENT);
+
+  // The leader's apply loop stops at the promotion, and the link fails once the other has applied it.
+  const { push } = ApplyLoop.prototype;
+  const { step, applyConfChange } = RaftDriver.prototype;
+  const promoted = Promise.withResolvers<void>();
+  const late: { loop?: ApplyLoop; entries: (readonly Entry[])[] } = { entries: [] };
+  const before = leader.server.state.appliedIndex;
+  let isCut = false;
+  onTestFinished(() => void vi.restoreAllMocks());
+  const pushing = vi.spyOn(ApplyLoop.prototype, "push").mockImplementation(function (this: ApplyLoop, entries) {
+    if (entries.some((entry) => entry.index > before && isPromotion(entry))) late.loop ??= this;
+    if (this === late.loop) late.entries.push(entries);
+    else push.call(this, entries);
+  });
+  vi.spyOn(RaftDriver.prototype, "step").mockImplementation(function (this: RaftDriver, message) {
+    if (!isCut) step.call(this, message);
+  });
+  vi.spyOn(RaftDriver.prototype, "applyConfChange").mockImplementation(function (this: RaftDriver, change) {
+    isCut ||= late.loop !== undefined && change?.steps[0]?.kind === "add-voter";
+    if (isCut) promoted.resolve();
+    return applyConfChange.call(this, change);
+  });
+  const starting = restart(lost);
+  await promoted.promise;
+  const writing = leader.client.put("k", "acknowledged", PATIENT);
+  await eventually("the leader has committed the write alone", () =>
+    late.entries.flat().some(({ data }) => Buffer.from(data).includes("acknowledged")),
+  );
+  pushing.mockRestore();
+  for (const entries of late.entries) late.loop?.push(entries);
+  await writing;
+  await crash(leader);
+  vi.restoreAllMocks();
+
+  // A takeover would begin within six election timeouts.
+  await sleep(4000);
+  const returning = restart(leader);
+  expect(await read(await starting, "k")).toBe("acknowledged");
+  await returning;
+});
+
+it("says that a replaced replica must be removed", LONG, async () => {
+  const { deployment, replicas, placeOf } = await deployed();
+  const [survivor, lost] = replicas;
+  await untilProtected(survivor);
+  await crash(lost);
+  await survivor.client.put("k", "alone", PATIENT);
+  await deployment.start(2, [placeOf(survivor), 2], { ...backupIn(deployment), ...FAILOVER, failoverLease: "10m" });
+  await eventually(async () => /unprotected: the absent \S+ is still a member/.test(await findingsOf(survivor)));
+  await untilMetricIs(1, survivor);
+  await survivor.client.cluster.removeMember(lost.id, PATIENT);
+  await untilProtected(survivor);
 });
 
 it("lets either replica start alone after a power failure", LONG, async () => {

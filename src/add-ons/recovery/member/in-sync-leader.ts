@@ -6,7 +6,7 @@
 import * as api from "../../../api/index.ts";
 import { hexId, type LogIndex, type MemberId, type Term } from "../../../base/ids.ts";
 import { raftRequest } from "../../../server/consensus/raft-request.ts";
-import type { InSyncChange } from "../../../server/state/in-sync-list.ts";
+import { type InSyncChange, idsOf } from "../../../server/state/in-sync-list.ts";
 import type { ServingMember } from "../../../server/wiring/add-ons.ts";
 import { inSyncStep, type ReplicaProgress, syncedIndex } from "../protocol/in-sync-step.ts";
 import { assertSafeListChange } from "../protocol/invariants.ts";
@@ -71,11 +71,21 @@ export class InSyncLeader {
     for (const [id, round] of this.#laggedIn) if (this.#rounds - round >= STEADY_ROUNDS) this.#laggedIn.delete(id);
     const replicas = progress.map(({ id, match }) => this.#progressOf(id, match));
     this.#extendPermit(replicas, since);
-    const change = inSyncStep({ list, recordedIndex: lease.recordedIndex, hasBucket: lease.ageMs < 3 * intervalMs, replicas });
+    const step = inSyncStep({ list, recordedIndex: lease.recordedIndex, hasBucket: lease.ageMs < 3 * intervalMs, replicas });
+    const change = this.#withCompleteVoters(step);
     if (change === undefined || appliedIndex < this.#pendingIndex) return;
     assertSafeListChange(list, change, lease.recordedIndex);
     await this.#propose(change);
     this.#extendPermit(replicas, since);
+  }
+
+  /** Only a pair needs them. They must be proposed in this event-loop iteration. */
+  #withCompleteVoters(change: InSyncChange | undefined): InSyncChange | undefined {
+    const { confState, inSync } = this.#member.state;
+    const complete = idsOf(confState.voters);
+    if (complete.length !== 2 || confState.votersOutgoing.length > 0 || complete.join() === inSync?.complete?.join()) return change;
+    const lists = change ?? inSync;
+    return lists && { listed: lists.listed, awaited: lists.awaited, complete };
   }
 
   #progressOf(id: MemberId, match: LogIndex): ReplicaProgress {

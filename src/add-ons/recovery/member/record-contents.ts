@@ -81,6 +81,8 @@ export class RecordContents {
   #pairMembers(recordId: string | undefined, previous: ClusterRecord | undefined): string[] | undefined {
     const { state, memberId } = this.#member;
     if (state.membership.size !== 2 || !this.agreement(recordId, previous).failsOver) return undefined;
+    // Neither could take over yet, and a recorded pair would also keep them from failing over.
+    if (state.confState.voters.length === 2 && !state.inSync?.complete?.length) return undefined;
     const ids = state.membership.list().map(({ id }) => id);
     const takesOver = (id: MemberId): boolean => {
       const report = id === memberId ? this.#own.report : this.#own.reports.of(id);

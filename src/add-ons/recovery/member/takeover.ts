@@ -46,7 +46,13 @@ export class Takeover {
   /** Undefined unless this replica is one of a pair. */
   get state(): PairState | undefined {
     const peer = this.#peer;
-    return peer === undefined ? undefined : { risk: this.#riskWith(peer) };
+    if (peer !== undefined) return { risk: this.#riskWith(peer) };
+    const { state, peers, memberId } = this.#member;
+    const absent = state.membership.list().filter(({ id, isLearner }) => isLearner && id !== memberId && !peers.isConnected(id));
+    const [replaced] = absent;
+    if (!this.#heartbeat.takesOver || replaced === undefined || state.membership.size - absent.length !== 2) return undefined;
+    const id = hexId(replaced.id);
+    return { risk: `the absent ${replaced.name || id} is still a member; if it was replaced, run holdfastctl member remove ${id}` };
   }
 
   /** Runs until the context's signal is aborted. */
@@ -140,6 +146,7 @@ export class Takeover {
     if (!peers.isConnected(peer)) return `${name} is unreachable`;
     if (!this.#view.hasLeader) return "it has no leader";
     if (state.confState.voters.length < 2) return "only one replica votes";
+    if (state.inSync?.complete?.length !== 2) return "a replica has only just got its vote";
     if (isOverdue) return problem ?? "the heartbeat is overdue";
     const pair = lease.beat?.pair;
     if (pair?.members.includes(hexId(peer)) !== true)

@@ -14,7 +14,8 @@
  * After step 2, Raft rejects the other's messages by their term. No step depends on a clock.
  *
  * Invariants:
- * 1. A replica takes over only if it has been in every quorum since its applied index.
+ * 1. A replica takes over only if it has been in every quorum since its applied index. Being a voter
+ *    there is not enough: the state must list it as `complete` (server/state/in-sync-list.ts).
  * 2. A replica claims only if its log reaches the recorded position, or the claim there is its own.
  *    The other's log cannot reach a claimed term before it has the demotion, or the claim is void.
  * 3. A claim is void once its replica's term or log has changed. Any election changes the term.
