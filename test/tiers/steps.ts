@@ -144,7 +144,11 @@ const EXTENDED: Steps = {
   "damaged-files": { run: "sweep --fresh --files 500", seconds: 400, countsAsOne: true },
   "long-deploys": { run: "suite deploy --fresh --seeds 2 --deploys 1000", seconds: 1200 },
   "long-failovers": { run: "suite deploy --only failover --fresh --seeds 4 --deploys 10", seconds: 450 },
-  ...stepForEach("chaos", ["1", "2", "3", "4"], (part) => ({ run: `chaos --long --part ${part}/4 ${EXECUTABLE}`, seconds: 1500, env: WITH_THREAD.env })),
+  ...stepForEach("chaos", ["1", "2", "3", "4"], (part) => ({
+    run: `chaos --long --part ${part}/4 ${EXECUTABLE}`,
+    seconds: 1500,
+    env: WITH_THREAD.env,
+  })),
   "memory-embedded": { run: "suite memory --mode embedded", seconds: 400 },
   "memory-without-restarts": { run: `suite memory --skip-restarts ${EXECUTABLE}`, seconds: 720 },
   ...stepForEach("kernel", ["tiny-keys", "leased-keys", "text-values", "hot-key", "leases", "watchers", "users"], underKernel(1200)),

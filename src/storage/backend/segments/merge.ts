@@ -113,7 +113,12 @@ export function choosePair(sealed: readonly Segment[], segmentBytes: number): Se
 }
 
 /** Copies the rows, and seals the target. `check` runs after each step, and may throw. */
-export async function copyRows(spans: readonly Span[], target: SegmentWriter, pacer: MergePacer, check: () => Promise<void>): Promise<void> {
+export async function copyRows(
+  spans: readonly Span[],
+  target: SegmentWriter,
+  pacer: MergePacer,
+  check: () => Promise<void>,
+): Promise<void> {
   let operations: BackendOperation[] = [];
   let bytes = 0;
   const flush = async (): Promise<void> => {

@@ -39,7 +39,11 @@ export function* deletedSince(span: Span): Generator<Uint8Array, void, undefined
 }
 
 /** Reads these rows, which must ascend. The values are views of shared buffers. */
-export async function* readInSteps(segment: Segment, rows: Iterable<number>, pacer: MergePacer): AsyncGenerator<BackendRow[], void, undefined> {
+export async function* readInSteps(
+  segment: Segment,
+  rows: Iterable<number>,
+  pacer: MergePacer,
+): AsyncGenerator<BackendRow[], void, undefined> {
   const { table } = segment;
   let step: number[] = [];
   let bytes = 0;
