@@ -21,8 +21,8 @@ const GRACEFUL_MS = 1000;
 const VOLUME_TIMEOUT_MS = 20_000;
 /** Longer than the lease and the wait for volumes, after which a failover would begin. */
 const LONG_MS = 45_000;
-/** A fast clock would end leases early, which the checks do not excuse. */
-const CLOCK_RATES = [1, 1, 0.95, 0.8];
+/** Within the 5 % that failover requires. A fast clock would end leases early. */
+const CLOCK_RATES = [1, 1, 0.97, 0.95];
 const RANDOM_FAULTS = 2;
 
 const FAULTS: Readonly<Record<string, Fault>> = {
