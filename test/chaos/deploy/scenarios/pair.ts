@@ -74,7 +74,7 @@ function untilProtected(site: BackedService): Promise<void> {
   const { service } = site;
   return site.until("the pair is not protected", () => {
     const { pair: recorded, inSync } = site.record;
-    const hasVoters = service.pods.every(({ isReady, replica }) => isReady && replica?.server.state.confState.voters.length === 2);
+    const hasVoters = service.pods.every(({ isReady, replica }) => isReady && replica?.server.state.inSync?.complete?.length === 2);
     return hasVoters && recorded !== undefined && recorded.claimant === undefined && inSync?.length === 2;
   });
 }
