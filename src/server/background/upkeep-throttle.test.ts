@@ -26,3 +26,8 @@ test("each member first takes the longest pauses for a time of its own, unless i
   const throttle = new UpkeepThrottle(100);
   expect([0, 1, 101, 102, 103].map((written) => throttle.pauseMs(2, 250, written))).toEqual([0, 50, 0, 50, 6]);
 });
+
+test("a member stops waiting for its turn soon after the last write", () => {
+  const throttle = new UpkeepThrottle(4000);
+  expect([0, 1, 1, 1, 1].map((written) => throttle.pauseMs(1, 250, written))).toEqual([0, 50, 50, 0, 0]);
+});

@@ -46,6 +46,8 @@ export class UpkeepThrottle {
     if (this.#busyMsSinceWrite >= MEMORY_MS || this.#owed > 0) return 0;
     if (this.#staggerMs <= 0) return Math.min(PAUSE_MS_MAX, PAUSE_FACTOR * busyMs);
     this.#staggerMs -= PAUSE_MS_MAX;
+    // Otherwise short steps would keep waiting for seconds after the last write.
+    this.#busyMsSinceWrite += PAUSE_MS_MAX;
     return PAUSE_MS_MAX;
   }
 }
