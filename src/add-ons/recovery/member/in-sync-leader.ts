@@ -4,7 +4,7 @@
  * rounds. It then updates the list, and its permit to acknowledge writes.
  */
 import * as api from "../../../api/index.ts";
-import { hexId, type LogIndex, type MemberId, type Term } from "../../../base/ids.ts";
+import { hexId, type LogIndex, type MemberId, NO_MEMBER, type Term } from "../../../base/ids.ts";
 import { raftRequest } from "../../../server/consensus/raft-request.ts";
 import { type InSyncChange, idsOf } from "../../../server/state/in-sync-list.ts";
 import type { ServingMember } from "../../../server/wiring/add-ons.ts";
@@ -37,6 +37,7 @@ export class InSyncLeader {
   /** One for each round, newest first. */
   #samples: Sample[] = [];
   #rounds = 0;
+  #hasProposed = false;
   /** The last round in which each removed replica lagged. */
   readonly #laggedIn = new Map<MemberId, number>();
   /** When the last promise of each awaited replica was requested. */
@@ -63,7 +64,7 @@ export class InSyncLeader {
     if (this.#rounds % REPORT_ROUNDS === 0 || !isSettled) void reports.request(member.peers.ids());
     const since = new Stopwatch(member);
     await member.consensus.barrier.wait(this.#context.signal);
-    const { term, role, progress } = member.consensus.driver.status();
+    const { term, role, progress, transferee } = member.consensus.driver.status();
     if (term !== this.term || role !== "leader") return;
     const { appliedIndex, inSync: list } = member.state;
     this.#rounds += 1;
@@ -72,19 +73,28 @@ export class InSyncLeader {
     const replicas = progress.map(({ id, match }) => this.#progressOf(id, match));
     this.#extendPermit(replicas, since);
     const step = inSyncStep({ list, recordedIndex: lease.recordedIndex, hasBucket: lease.ageMs < 3 * intervalMs, replicas });
-    const change = this.#withCompleteVoters(step);
+    const change = this.#withCompleteVoters(step, transferee !== NO_MEMBER);
     if (change === undefined || appliedIndex < this.#pendingIndex) return;
     assertSafeListChange(list, change, lease.recordedIndex);
     await this.#propose(change);
+    this.#hasProposed = true;
     this.#extendPermit(replicas, since);
   }
 
-  /** Only a pair needs them. They must be proposed in this event-loop iteration. */
-  #withCompleteVoters(change: InSyncChange | undefined): InSyncChange | undefined {
+  /**
+   * Only a pair needs them. They must enter the log in this event-loop iteration, which a leadership
+   * transfer would prevent.
+   *
+   * A member of 0.10.0 keeps only what the last list has. So each list repeats them, and each leader
+   * proposes one.
+   */
+  #withCompleteVoters(change: InSyncChange | undefined, isTransferring: boolean): InSyncChange | undefined {
     const { confState, inSync } = this.#member.state;
     const complete = idsOf(confState.voters);
-    if (complete.length !== 2 || confState.votersOutgoing.length > 0 || complete.join() === inSync?.complete?.join()) return change;
-    const lists = change ?? inSync;
+    if (complete.length !== 2 || confState.votersOutgoing.length > 0) return change;
+    if (isTransferring) return undefined;
+    const isStored = this.#hasProposed && complete.join() === inSync?.complete?.join();
+    const lists = change ?? (isStored ? undefined : inSync);
     return lists && { listed: lists.listed, awaited: lists.awaited, complete };
   }
 
