@@ -56,11 +56,11 @@ describe("the server's settings of the newest release", () => {
     }
   });
 
-  it("have the same defaults", async () => {
+  it("have the same defaults, except those that the changelog lists", async () => {
     const { said } = await runServerCommand(runCli, { words: ["--help"] });
     const defaults = Object.fromEntries([...said.matchAll(/^ {2}--(\S+) '(.*)'$/gm)].map(([, flag, text]) => [flag, text]));
     const before = Object.fromEntries(released.map(({ flag, shownDefault }) => [flag, shownDefault]));
-    expect(defaults).toMatchObject(before);
+    expect(defaults).toMatchObject({ ...before, threads: "0" });
   });
 
   it("are accepted under their old names", async () => {
