@@ -10,7 +10,6 @@ import { encodeMemberChange, type MemberRecord } from "../../api/member-change.t
 import { assert } from "../../base/assert.ts";
 import { hexId, type LogIndex, type MemberId } from "../../base/ids.ts";
 import { ConfChangeDecodeError, type ConfState, decodeConfChange, type Entry, encodeConfChange, type LogView } from "../../raft/index.ts";
-import type { InSyncChange } from "../state/in-sync-list.ts";
 import type { RaftDriver } from "./raft-driver.ts";
 
 export interface Voter {
@@ -18,7 +17,7 @@ export interface Voter {
   readonly state: {
     readonly appliedIndex: LogIndex;
     readonly confState: ConfState;
-    readonly inSync: Pick<InSyncChange, "complete"> | undefined;
+    readonly inSync: { readonly complete?: readonly string[] | undefined } | undefined;
     readonly membership: { get(id: MemberId): MemberRecord | undefined };
   };
   readonly consensus: { readonly log: LogView; readonly driver: Pick<RaftDriver, "proposalTerm" | "step" | "reportEnded"> };
