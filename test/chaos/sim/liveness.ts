@@ -118,6 +118,7 @@ export class Liveness {
     await checkHashes(world);
     await world.oracle.checkDurability();
     if (world.backup !== undefined) await world.backup.check();
+    if (world.readersPausedUntil > world.now) await world.sleep(world.readersPausedUntil - world.now);
     // Watchers have what their members have. A member that had given up can still heal meanwhile.
     const damaged = (): number => world.machines.filter((machine) => machine.damaged).length;
     for (let before = Number.POSITIVE_INFINITY; damaged() < before;) {

@@ -132,6 +132,12 @@ class Stream {
     this.#wake();
   }
 
+  #pause(ms: number): Promise<void> {
+    const world = this.#world;
+    world.readersPausedUntil = Math.max(world.readersPausedUntil, world.now + ms);
+    return world.sleep(ms);
+  }
+
   async #read(): Promise<void> {
     try {
       for (;;) {
@@ -141,7 +147,7 @@ class Stream {
         for (const response of responses) this.#take(response);
         if (this.endsWithWatcher && this.#watching[0]?.isDone === true) break;
         // A slow reader: the server has to do without it.
-        if (!this.#world.stopping && this.#dice.percent(this.#slowPercent)) await this.#world.sleep(this.#dice.exponential(800));
+        if (!this.#world.stopping && this.#dice.percent(this.#slowPercent)) await this.#pause(this.#dice.exponential(800));
         if (this.ended || this.#life.dead) return;
       }
     } catch (error) {

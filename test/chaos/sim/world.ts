@@ -84,6 +84,8 @@ export class World implements History {
   steadyUntil = Number.POSITIVE_INFINITY;
   /** Clients and the operator end their work. */
   stopping = false;
+  /** Until then, a slow watcher reads no events. */
+  readersPausedUntil = 0;
   /** A change of the members was asked for, and its outcome is not known yet. */
   memberChangePending = false;
   /** When the operator's last leadership transfer times out. */
