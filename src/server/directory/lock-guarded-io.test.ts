@@ -37,14 +37,12 @@ test("without a grace period no write succeeds once the lock is lost, even if th
   await expect(file.truncate(0)).rejects.toThrow(DirectoryLostError);
 });
 
-test("with a grace period fsyncs succeed only before the next holder may read", async () => {
+test("with a grace period only inline fsyncs succeed, and only before the next holder may read", async () => {
   const { file, time } = await withLostLock(5);
   time.ms = 4;
   file.syncNow();
-  await file.sync();
-  const beganInTime = file.sync();
+  await expect(file.sync()).rejects.toThrow(DirectoryLostError);
   time.ms = 5;
-  await expect(beganInTime).rejects.toThrow(DirectoryLostError);
   expect(() => file.syncNow()).toThrow(DirectoryLostError);
   expect(() => file.writeNow(0, Uint8Array.of(1))).toThrow(DirectoryLostError);
 });

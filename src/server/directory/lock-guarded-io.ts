@@ -2,7 +2,7 @@
  * Wraps the disk and the backend so that they fail once the directory lock is lost. If the
  * directories are moved or the lock file is deleted, another process can take over. From then on
  * this member changes nothing and no fsync succeeds, so nothing more is acknowledged. If the lock
- * has a grace period, writes and fsyncs succeed until it ends.
+ * has a grace period, inline fsyncs succeed until it ends.
  *
  * The wrapper also records which files the member has written (own-files.ts).
  */
@@ -28,7 +28,7 @@ export function lockGuarded(deps: ServerDependencies, lock: DirectoryLock, own: 
 
 interface Hold extends Pick<DirectoryLock, "confirm"> {
   /**
-   * For writes and fsyncs: relies on a confirmation that is younger than the lock's grace
+   * For writes and inline fsyncs: relies on a confirmation that is younger than the lock's grace
    * period. A lock on a shared disk has none, because the clock of a suspended machine stops while
    * another machine can take the directory. There every call confirms the lock.
    */
@@ -94,7 +94,7 @@ function heldFile(file: DiskFile, lock: Hold): DiskFile {
     },
     sync: async () => {
       await file.sync();
-      lock.confirmLately();
+      lock.confirm();
     },
     syncNow: () => {
       file.syncNow();
