@@ -6,10 +6,11 @@
 import * as api from "../../../api/index.ts";
 import { hexId, type LogIndex, type MemberId, NO_MEMBER, type Term } from "../../../base/ids.ts";
 import { raftRequest } from "../../../server/consensus/raft-request.ts";
-import { type InSyncChange, idsOf } from "../../../server/state/in-sync-list.ts";
+import type { InSyncChange } from "../../../server/state/in-sync-list.ts";
 import type { ServingMember } from "../../../server/wiring/add-ons.ts";
 import { inSyncStep, type ReplicaProgress, syncedIndex } from "../protocol/in-sync-step.ts";
 import { assertSafeListChange } from "../protocol/invariants.ts";
+import { withCompleteVoters } from "../protocol/pair-step.ts";
 import type { RecoveryContext } from "../replica/context.ts";
 import type { Heartbeat } from "./heartbeat.ts";
 import { Stopwatch } from "./lease.ts";
@@ -66,36 +67,19 @@ export class InSyncLeader {
     await member.consensus.barrier.wait(this.#context.signal);
     const { term, role, progress, transferee } = member.consensus.driver.status();
     if (term !== this.term || role !== "leader") return;
-    const { appliedIndex, inSync: list } = member.state;
+    const { appliedIndex, confState, inSync: list } = member.state;
     this.#rounds += 1;
     this.#samples = [{ since, index: appliedIndex }, ...this.#samples].slice(0, SAMPLES_MAX);
     for (const [id, round] of this.#laggedIn) if (this.#rounds - round >= STEADY_ROUNDS) this.#laggedIn.delete(id);
     const replicas = progress.map(({ id, match }) => this.#progressOf(id, match));
     this.#extendPermit(replicas, since);
     const step = inSyncStep({ list, recordedIndex: lease.recordedIndex, hasBucket: lease.ageMs < 3 * intervalMs, replicas });
-    const change = this.#withCompleteVoters(step, transferee !== NO_MEMBER);
+    const change = withCompleteVoters(step, { confState, list, hasProposed: this.#hasProposed, isTransferring: transferee !== NO_MEMBER });
     if (change === undefined || appliedIndex < this.#pendingIndex) return;
     assertSafeListChange(list, change, lease.recordedIndex);
     await this.#propose(change);
     this.#hasProposed = true;
     this.#extendPermit(replicas, since);
-  }
-
-  /**
-   * Only a pair needs them. They must enter the log in this event-loop iteration, which a leadership
-   * transfer would prevent.
-   *
-   * A member of 0.10.0 keeps only what the last list has. So each list repeats them, and each leader
-   * proposes one.
-   */
-  #withCompleteVoters(change: InSyncChange | undefined, isTransferring: boolean): InSyncChange | undefined {
-    const { confState, inSync } = this.#member.state;
-    const complete = idsOf(confState.voters);
-    if (complete.length !== 2 || confState.votersOutgoing.length > 0) return change;
-    if (isTransferring) return undefined;
-    const isStored = this.#hasProposed && complete.join() === inSync?.complete?.join();
-    const lists = change ?? (isStored ? undefined : inSync);
-    return lists && { listed: lists.listed, awaited: lists.awaited, complete };
   }
 
   #progressOf(id: MemberId, match: LogIndex): ReplicaProgress {

@@ -1,5 +1,6 @@
 import { describe, expect, it } from "vitest";
-import { nextPair, type TakeoverFacts, whyNoTakeover, withClaim } from "./pair-step.ts";
+import type { MemberId } from "../../../base/ids.ts";
+import { type LeaderFacts, nextPair, type TakeoverFacts, whyNoTakeover, withClaim, withCompleteVoters } from "./pair-step.ts";
 import { type ClusterRecord, parseRecord, recordText } from "./record.ts";
 
 const members = ["a", "b"];
@@ -52,6 +53,32 @@ describe("a heartbeat", () => {
   it("does not record the position of a writer that lags", () => {
     const lagging = { members, applied: { term: 2, index: 10 }, isCaughtUp: false };
     expect([nextPair(RECORD.pair, lagging), nextPair(undefined, lagging)]).toEqual([RECORD.pair, undefined]);
+  });
+});
+
+describe("a leader's list", () => {
+  const ids = (...values: bigint[]) => values as MemberId[];
+  const list = { listed: members, awaited: members, complete: members };
+  const change = { listed: ["a"], awaited: members };
+  const settled: LeaderFacts = { confState: { voters: ids(11n, 10n), votersOutgoing: [] }, list, hasProposed: true, isTransferring: false };
+
+  it("has both voters with each change, once in each term, and after a promotion", () => {
+    expect(withCompleteVoters(undefined, settled)).toBeUndefined();
+    expect(withCompleteVoters(change, settled)).toEqual({ ...change, complete: members });
+    expect(withCompleteVoters(undefined, { ...settled, hasProposed: false })).toEqual(list);
+    expect(withCompleteVoters(undefined, { ...settled, list: { ...list, complete: ["a"] } })).toEqual(list);
+  });
+
+  it("waits for the end of a leadership transfer", () => {
+    expect(withCompleteVoters(change, { ...settled, isTransferring: true })).toBeUndefined();
+  });
+
+  it.each([
+    { voters: ids(10n), votersOutgoing: [] },
+    { voters: ids(10n, 11n, 12n), votersOutgoing: [] },
+    { voters: ids(10n, 11n), votersOutgoing: ids(10n) },
+  ])("names no complete voters unless the cluster has exactly two: %#", (confState) => {
+    expect(withCompleteVoters(change, { ...settled, confState, isTransferring: true })).toBe(change);
   });
 });
 

@@ -28,6 +28,8 @@
  * Invariant 2 also stops a disk that was rolled back to before the last heartbeat.
  */
 import type { LogIndex, Term } from "../../../base/ids.ts";
+import type { ConfState } from "../../../raft/index.ts";
+import { type InSyncChange, idsOf } from "../../../server/state/in-sync-list.ts";
 import { isSameCluster } from "./generation.ts";
 import type { ClusterRecord, RecordedPair } from "./record.ts";
 
@@ -68,4 +70,30 @@ export function nextPair(previous: RecordedPair | undefined, { members, applied,
   if (previous?.claimant !== undefined && applied.term < previous.term) return previous;
   if (members === undefined) return undefined;
   return isCaughtUp ? { members, ...applied } : previous;
+}
+
+export interface LeaderFacts {
+  /** As the leader has applied it. */
+  readonly confState: Pick<ConfState, "voters" | "votersOutgoing">;
+  readonly list: InSyncChange | undefined;
+  /** It has proposed a list in its term. */
+  readonly hasProposed: boolean;
+  readonly isTransferring: boolean;
+}
+
+/**
+ * The list that a leader proposes: `change`, with the complete voters if there are two. They must
+ * enter the log in this event-loop iteration, which a leadership transfer would prevent.
+ *
+ * A member of 0.10.0 keeps only what the last list has. So each list repeats them, and each leader
+ * proposes one.
+ */
+export function withCompleteVoters(change: InSyncChange | undefined, leader: LeaderFacts): InSyncChange | undefined {
+  const { confState, list, hasProposed, isTransferring } = leader;
+  const complete = idsOf(confState.voters);
+  if (complete.length !== 2 || confState.votersOutgoing.length > 0) return change;
+  if (isTransferring) return undefined;
+  const isStored = hasProposed && complete.join() === list?.complete?.join();
+  const lists = change ?? (isStored ? undefined : list);
+  return lists && { listed: lists.listed, awaited: lists.awaited, complete };
 }
