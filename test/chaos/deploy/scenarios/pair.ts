@@ -31,6 +31,7 @@ const FAULTS: Readonly<Record<string, Fault>> = {
   cutLink,
   loseBoth,
   loseBucketToo,
+  loseDuringPromotion,
   stopDuringCut,
   strandClaim,
   outrunClaim,
@@ -156,6 +157,22 @@ async function loseBucketToo(site: BackedService, lost: Pod, other: Pod): Promis
   site.outage = () => undefined;
   if ((await writersAmong(site, [other], 20_000)).length === 0) world.violate("D33", "the bucket is back, but the survivor does not write");
   lost.start();
+}
+
+/** The survivor is lost around the moment at which the other replica gets its vote back. */
+async function loseDuringPromotion(site: BackedService, lost: Pod, other: Pod): Promise<void> {
+  const { world } = site;
+  const { dice } = world;
+  lost.kill(dice.pick(DEATHS));
+  await expectTakeover(site, [other]);
+  lost.start();
+  for (const endMs = world.now + LONG_MS; other.replica?.server.state.confState.voters.length !== 2; await world.sleep(1))
+    if (world.now > endMs) return world.violate("D33", "the returning replica does not get its vote back");
+  await world.sleep(dice.pick([0, 2, 10, 100, 300]));
+  other.kill(dice.pick(DEATHS));
+  const hasContinued = (await writersAmong(site, [lost], 15_000)).length > 0;
+  world.count(`losses during a promotion after which the other replica ${hasContinued ? "takes over" : "waits"}`);
+  other.start();
 }
 
 /**
