@@ -27,8 +27,7 @@
  * They assume that only members change the record, and that no disk loses what it has fsynced.
  * Invariant 2 also stops a disk that was rolled back to before the last heartbeat.
  */
-import type { LogIndex, Term } from "../../../base/ids.ts";
-import type { ConfState } from "../../../raft/index.ts";
+import type { LogIndex, MemberId, Term } from "../../../base/ids.ts";
 import { type InSyncChange, idsOf } from "../../../server/state/in-sync-list.ts";
 import { isSameCluster } from "./generation.ts";
 import type { ClusterRecord, RecordedPair } from "./record.ts";
@@ -74,7 +73,7 @@ export function nextPair(previous: RecordedPair | undefined, { members, applied,
 
 export interface LeaderFacts {
   /** As the leader has applied it. */
-  readonly confState: Pick<ConfState, "voters" | "votersOutgoing">;
+  readonly confState: { readonly voters: readonly MemberId[]; readonly votersOutgoing: readonly MemberId[] };
   readonly list: InSyncChange | undefined;
   /** It has proposed a list in its term. */
   readonly hasProposed: boolean;
