@@ -8,7 +8,7 @@ x-secret: &secret
   ETCD_INSECURE:
 
 x-member: &member
-  image: ${HOLDFAST_IMAGE:-holdfast:0.10.0}
+  image: ${HOLDFAST_IMAGE:-holdfast:0.11.0}
   entrypoint:
     - /usr/local/bin/etcd
     - join

@@ -3,7 +3,7 @@
 spec:
   containers:
     - name: etcd
-      image: holdfast:0.10.0
+      image: holdfast:0.11.0
       # The image is imported on each node. If you use a registry, name it above and delete this.
       imagePullPolicy: Never
       # etcd's files and keys belong to root, and the image's default user is not root.

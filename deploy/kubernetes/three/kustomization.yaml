@@ -10,4 +10,4 @@ resources:
   - backup.yaml
 images:
   - name: holdfast
-    newTag: 0.10.0
+    newTag: 0.11.0
