@@ -109,8 +109,6 @@ export interface Vitals {
   readonly release?: string | undefined;
   /** The highest format level that it understands. */
   readonly formatLevel?: number | undefined;
-  /** Always true. 0.9.0 reports a member without it as one that does not enforce limits. */
-  readonly enforcesLimits?: true | undefined;
   /** Its autopilot compacts when history fills the limit of a prefix. */
   readonly compactsForLimits?: boolean | undefined;
   /** It stores the ceilings of limits, and knows separate ones. 0.10.0 does not. */

@@ -84,7 +84,7 @@ export interface UsageRequest {
   limit: number;
   /** Reads this member's state without a quorum. */
   serializable: boolean;
-  /** Returns only `limits`, which needs no walk over the keys. Release 0.9.0 ignores it. */
+  /** Returns only `limits`, which needs no walk over the keys. */
   limitsOnly: boolean;
 }
 

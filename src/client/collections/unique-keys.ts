@@ -110,7 +110,7 @@ export class UniqueKeys<T> {
     if (holders.length > 0) throw duplicateIn(this.#stored, index, [[...holders, entry]]);
   }
 
-  /** 0.9.0 writes no `completed` key, so another unique index of the name stands for it. */
+  /** Data of 0.9.0 has no `completed` key, so another unique index of the name stands for it. */
   async #wasComplete(index: Index, registered: readonly IndexKeys[]): Promise<boolean> {
     if (registered.some((other) => other !== index && other.isUnique && other.name === index.name)) return true;
     return (await this.#writes.scope.read(index.completed)).stored !== undefined;

@@ -30,7 +30,6 @@ export async function vitalsHere(member: VitalsParts, processVitals: ProcessVita
   return {
     ...ofProcess,
     isComplete: true,
-    enforcesLimits: true,
     compactsForLimits: keptForLimitsMs(config) !== undefined,
     storesCeilings: true,
     isReplica: config.isReplica === true && config.standby !== true,
