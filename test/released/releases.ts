@@ -2,7 +2,18 @@
  * The released commits, oldest first. Each has its stored data in `data/<commit>`, and the newest
  * has its interfaces in `surface/<commit>`.
  */
-export const RELEASES = ["0bc424f", "5de6f9a", "8cbfb4d1", "e1b1365a", "fc63867c", "f2ac547e", "886ff241", "c3d26bd7", "751ee3bc"] as const;
+export const RELEASES = [
+  "0bc424f",
+  "5de6f9a",
+  "8cbfb4d1",
+  "e1b1365a",
+  "fc63867c",
+  "f2ac547e",
+  "886ff241",
+  "c3d26bd7",
+  "751ee3bc",
+  "d8c02c56",
+] as const;
 
 export type Release = (typeof RELEASES)[number];
 

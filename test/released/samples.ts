@@ -129,6 +129,9 @@ export interface Samples {
   // From 0.9.0 on.
   /** `data` with limits and the collection of `people.ts`, and its continuous `backup`. */
   readonly tenant: [PackedFiles, DataHolds];
+  // From 0.10.0 on.
+  /** `data` with the collection of `flags.ts`, which has taken `backup` over from the store `former`. */
+  readonly tagged: [PackedFiles, DataHolds];
 }
 
 export type SampleName = keyof Samples;

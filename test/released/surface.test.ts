@@ -20,7 +20,7 @@ import { commandsOf, typed } from "./surface/tool-commands.ts";
 
 const UNIMPLEMENTED = 12;
 /** The changelog lists each of them. */
-const REMOVED_SETTINGS = ["upgrade-store", "backup-restore", "backup-adopt"];
+const REMOVED_SETTINGS = ["backup-restore", "backup-adopt"];
 
 describe("the server's settings of the newest release", () => {
   const { settings: all, formerFlags } = settings();

@@ -5,7 +5,7 @@ import { Reporter } from "./reporter.ts";
 
 it("logs a peer that is too old once for each connection, and never requests the release of etcd", async () => {
   const clock = new ManualClock();
-  const releases = ["0.8.0", "0.9.0", "etcd"];
+  const releases = ["0.9.0", "0.10.0", "etcd"];
   const [logged, requested]: [unknown[], string[]] = [[], []];
   let connection = 1;
   const requestPeer = async (id: bigint): Promise<Uint8Array> => {
@@ -25,6 +25,6 @@ it("logs a peer that is too old once for each connection, and never requests the
     clock.advance(5000);
     await new Promise(setImmediate);
   }
-  expect(requested).toEqual(["0.8.0", "0.9.0", "0.8.0", "0.9.0"]);
-  expect(logged).toMatchObject([0, 1].map(() => ({ member: "n0", release: "0.8.0" })));
+  expect(requested).toEqual(["0.9.0", "0.10.0", "0.9.0", "0.10.0"]);
+  expect(logged).toMatchObject([0, 1].map(() => ({ member: "n0", release: "0.9.0" })));
 });

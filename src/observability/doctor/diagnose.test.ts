@@ -147,7 +147,7 @@ describe("one member of three", () => {
 });
 
 it("reports a member that is older than the previous release", () => {
-  expect(found(cluster([{}, {}, { vitals: { release: "0.8.0" } }]))).toEqual(["warning old-release", "note version-skew"]);
+  expect(found(cluster([{}, {}, { vitals: { release: "0.9.0" } }]))).toEqual(["warning old-release", "note version-skew"]);
   expect(found(cluster([{}, {}, { vitals: { release: "0.10.0" } }]))).toEqual(["note version-skew"]);
 });
 

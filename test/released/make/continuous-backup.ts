@@ -50,9 +50,9 @@ export async function makeRestoredTimeline(released: Released, directory: string
   await first.close();
   const name = /^timeline (\S+)/.exec(released.run("etcdutl", "backup", "list", backupUrl))?.[1] as string;
 
-  // The restored member has the same peer URL, so that its timeline replaces the first.
   const dataDir = `${directory}-second`;
-  released.run("etcdutl", "backup", "restore", backupUrl, "--to-revision", `${point.revision}`, ...restoreFlags("first", dataDir));
+  const flags = ["--replace", "--to-revision", `${point.revision}`, ...restoreFlags("first", dataDir)];
+  released.run("etcdutl", "backup", "restore", backupUrl, ...flags);
   const second = await released.start("first", dataDir, released.network(), { backupUrl });
   await second.ready;
   for (const value of ["3", "4"]) await untilUploaded(await second.client.put("only in the newer", value));

@@ -38,6 +38,7 @@ import type { Released } from "./released.ts";
 import { makeReplicas, makeSingleMachine } from "./replicas.ts";
 import { makeMemberWithSavedFiles } from "./saved-files.ts";
 import { makeSecuredMember } from "./secret.ts";
+import { makeTagged } from "./tagged.ts";
 import { makeTenant } from "./tenant.ts";
 import { makeThreeMembers, type StreamedState, THREE } from "./three-members.ts";
 
@@ -64,6 +65,7 @@ export async function makeData(released: Released, scratch: string): Promise<voi
   write("aborted-job", ...(await makeAbortedJob(released, place("aborted-job"))));
   write("format-3", ...(await makeStoreOfFormat3(released, place("format-3"))));
   write("tenant", ...(await makeTenant(released, place("tenant"))));
+  write("tagged", ...(await makeTagged(released, place("tagged"))));
   write("in-sync", ...(await makeInSyncService(released, place("in-sync"))));
 
   const oldestTime = await makeMemberWithSavedFiles(released, place("indexed"));

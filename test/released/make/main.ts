@@ -6,7 +6,8 @@
  *     HOLDFAST_ORACLE_ETCD=/path/to/etcd node test/released/make/main.ts data ../released
  *
  * These programs use internal modules, so record a release before those change. For an older one,
- * use the programs of the commit that added its records. Add a sample for each stored
+ * use the programs of the commit that added its records. If they have changed since the release,
+ * copy `releases.ts` and the new samples' programs into its checkout, and run its own there. Add a sample for each stored
  * format that the release introduces.
  */
 import { execFileSync } from "node:child_process";

@@ -1,5 +1,5 @@
 /**
- * The types that commit 751ee3bc exports, and their comparison with today's. make/main.ts writes
+ * The types that commit d8c02c56 exports, and their comparison with today's. make/main.ts writes
  * this file. A compiler error here is a break for users. Edit the file only for a break that the
  * changelog lists, or for a name that the release's manual does not show.
  */
@@ -90,6 +90,8 @@ export type ClientErrorReason =
   | "lease-lost"
   | "lock-lost"
   | "job-lost"
+  | "job-exists"
+  | "record-exists"
   | "wrong-clock"
   | "lock-busy"
   | "election-lost"
@@ -99,6 +101,7 @@ export type ClientErrorReason =
   | "stm-conflict"
   | "duplicate"
   | "index-not-ready"
+  | "index-mismatch"
   | "unknown-rpc-error";
 export interface ClientErrorMembers extends EtcdErrorMembers {
   readonly reason: string;
@@ -136,12 +139,15 @@ export interface StandardSchema<Input = unknown, Output = Input> {
       | undefined;
   };
 }
-// The changelog lists it: this type has become wider.
-export type KeyPart = client.KeyPart;
+export interface Instant {
+  readonly [Symbol.toStringTag]: "Temporal.Instant";
+  readonly epochMilliseconds: number;
+}
+export type KeyPart = string | number | bigint | boolean | Date | Instant;
 export interface KeyPath {
   (...parts: readonly KeyPart[]): string;
   readonly prefix: (...parts: readonly KeyPart[]) => string;
-  readonly parse: (key: string) => KeyPart[];
+  readonly parse: (key: string) => Exclude<KeyPart, Instant>[];
 }
 export interface CallOptions {
   readonly signal?: AbortSignal | undefined;
@@ -1075,11 +1081,10 @@ export interface ReportResponse {
   readonly json: string;
 }
 export interface UsageRequest {
-  // A new field. The manual does not show this service.
-  limitsOnly: boolean;
   readonly prefix: Uint8Array;
   readonly limit: number;
   readonly serializable: boolean;
+  readonly limitsOnly: boolean;
 }
 export interface Usage {
   readonly key: Uint8Array;
@@ -1357,148 +1362,6 @@ export interface CompactedErrorMembers extends RpcErrorMembers {
   readonly requested: number;
   readonly compacted: number;
 }
-export type Schemas = Readonly<Record<string, StandardSchema>>;
-export type OutputOf<Schema extends StandardSchema> = NonNullable<Schema["~standard"]["types"]>["output"];
-export type KeyOf<S extends Schemas> = keyof S & string;
-export type AnyOutput<S extends Schemas> = OutputOf<S[KeyOf<S>]>;
-export type InputOf<Schema extends StandardSchema> = NonNullable<Schema["~standard"]["types"]>["input"];
-export interface ResponseHeader2 {
-  readonly clusterId: bigint;
-  readonly memberId: bigint;
-  readonly revision: number;
-  readonly raftTerm: number;
-}
-export interface PutResult<V = string, K = string> {
-  readonly revision: number;
-  readonly previous: KeyValue2<V, K> | undefined;
-  readonly header: ResponseHeader2;
-}
-export interface ViewOptions<K = string> extends KeySelection<K> {
-  readonly onUndecodable?: ((error: holdfast.EtcdError) => void) | undefined;
-  readonly requireLeader?: boolean | undefined;
-  readonly signal?: AbortSignal | undefined;
-}
-export interface TypedKeysView<S extends Schemas> extends Omit<holdfast.View<AnyOutput<S>>, "get"> {
-  readonly get: <Key extends KeyOf<S>>(key: Key) => KeyValue2<OutputOf<S[Key]>> | undefined;
-}
-export interface TypedKeysClient<S extends Schemas>
-  extends Omit<
-    holdfast.EtcdClient<AnyOutput<S>>,
-    "get" | "put" | "view" | "getMany" | "namespace" | "withKeys" | "withTextKeys" | "encodeValue" | "decodeValue"
-  > {
-  readonly get: <Key extends KeyOf<S>>(key: Key, options?: GetOptions) => Promise<KeyValue2<OutputOf<S[Key]>> | undefined>;
-  readonly put: <Key extends KeyOf<S>>(key: Key, value: InputOf<S[Key]>, options?: PutOptions) => Promise<PutResult<AnyOutput<S>, string>>;
-  readonly view: (key?: string, options?: ViewOptions) => TypedKeysView<S>;
-  readonly getMany: <const Keys extends readonly KeyOf<S>[]>(
-    keys: Keys,
-    options?: GetOptions,
-  ) => Promise<{
-    -readonly [I in keyof Keys]: KeyValue2<OutputOf<S[Keys[I]]>> | undefined;
-  }>;
-}
-export interface RangeResult<V = string, K = string> {
-  readonly kvs: readonly KeyValue2<V, K>[];
-  readonly count: number;
-  readonly more: boolean;
-  readonly revision: number;
-  readonly header: ResponseHeader2;
-}
-export type KeyInfo<K = string> = Omit<KeyValue2<unknown, K>, "value" | "lease">;
-export interface KeysResult<K = string> extends Omit<RangeResult<unknown, K>, "kvs"> {
-  readonly keys: readonly KeyInfo<K>[];
-}
-export interface PageOptions<K = string> extends CallOptions, KeySelection<K> {
-  readonly pageSize?: number | undefined;
-  readonly revision?: number | undefined;
-  readonly serializable?: boolean | undefined;
-  readonly descending?: boolean | undefined;
-}
-export interface CursorOptions<K = string> extends CallOptions, KeySelection<K> {
-  readonly from?: KeyInput<K> | undefined;
-  readonly before?: KeyInput<K> | undefined;
-  readonly limit?: number | undefined;
-  readonly descending?: boolean | undefined;
-  readonly cursor?: string | null | undefined;
-  readonly serializable?: boolean | undefined;
-}
-export interface Page<V = string, K = string> {
-  readonly kvs: readonly KeyValue2<V, K>[];
-  readonly next: string | undefined;
-  readonly previous: string | undefined;
-  readonly revision: number;
-}
-export interface DeleteResult<V = string, K = string> {
-  readonly deleted: number;
-  readonly previous: readonly KeyValue2<V, K>[];
-  readonly revision: number;
-  readonly header: ResponseHeader2;
-}
-export interface WatchOptions<K = string> extends KeySelection<K> {
-  readonly fromRevision?: number | undefined;
-  readonly previous?: boolean | undefined;
-  readonly only?: "puts" | "deletes" | undefined;
-  readonly progress?: boolean | undefined;
-  readonly requireLeader?: boolean | undefined;
-  readonly bufferedEventsMax?: number | undefined;
-  readonly signal?: AbortSignal | undefined;
-}
-export interface DeletedPair<V = string, K = string> {
-  readonly kv: KeyValue2<V, K>;
-  readonly revision: number;
-}
-export interface GrantOptions extends CallOptions {
-  readonly ttlSeconds: number;
-  readonly id?: bigint | undefined;
-}
-export interface LeaseOptions extends GrantOptions {
-  readonly keepAlive?: boolean | undefined;
-}
-export interface EtcdClientMembers<V = string, K = string> {
-  readonly leases: client.LeaseClient<K>;
-  readonly cluster: client.ClusterClient;
-  readonly maintenance: client.MaintenanceClient;
-  readonly auth: client.AuthClient;
-  readonly namespace: ((prefix: string | Uint8Array) => holdfast.EtcdClient<V, K>) &
-    (<S extends Schemas>(prefix: string | Uint8Array, schemas: S) => TypedKeysClient<S>);
-  readonly withValues: <Other>(codec: Codec<Other>) => holdfast.EtcdClient<Other, K>;
-  readonly withKeys: <Other>(codec: Codec<Other>) => holdfast.EtcdClient<V, Other>;
-  readonly raw: () => holdfast.EtcdClient<Uint8Array, Uint8Array>;
-  readonly text: () => holdfast.EtcdClient<string, string>;
-  readonly withTextKeys: () => holdfast.EtcdClient<V, string>;
-  readonly encodeKey: (key: KeyInput<K>) => Uint8Array;
-  readonly encodeValue: (value: ValueInput<V>) => Uint8Array;
-  readonly decodeValue: (stored: Uint8Array) => V;
-  readonly get: (key: KeyInput<K>, options?: GetOptions) => Promise<KeyValue2<V, K> | undefined>;
-  readonly getMany: (keys: readonly KeyInput<K>[], options?: GetOptions) => Promise<(KeyValue2<V, K> | undefined)[]>;
-  readonly range: (key: KeyInput<K>, options?: RangeOptions<K>) => Promise<RangeResult<V, K>>;
-  readonly keys: (key: KeyInput<K>, options?: RangeOptions<K>) => Promise<KeysResult<K>>;
-  readonly count: (key: KeyInput<K>, options?: RangeOptions<K>) => Promise<number>;
-  readonly pages: (key: KeyInput<K>, options?: PageOptions<K>) => AsyncGenerator<RangeResult<V, K>, void, undefined>;
-  readonly entries: (key: KeyInput<K>, options?: PageOptions<K>) => AsyncGenerator<KeyValue2<V, K>, void, undefined>;
-  readonly page: (key: KeyInput<K>, options?: CursorOptions<K>) => Promise<Page<V, K>>;
-  readonly put: (key: KeyInput<K>, value: ValueInput<V>, options?: PutOptions) => Promise<PutResult<V, K>>;
-  readonly touch: (key: KeyInput<K>, options?: CallOptions & Pick<PutOptions, "lease" | "ttlSeconds">) => Promise<PutResult<V, K>>;
-  readonly delete: (key: KeyInput<K>, options?: DeleteOptions<K>) => Promise<DeleteResult<V, K>>;
-  readonly txn: () => client.TxnBuilder<V, K>;
-  readonly compact: (
-    revision: number,
-    options?: CallOptions & {
-      readonly physical?: boolean;
-    },
-  ) => Promise<void>;
-  readonly revision: (options?: CallOptions) => Promise<number>;
-  readonly watch: (key: KeyInput<K>, options?: WatchOptions<K>) => holdfast.Watcher<V, K>;
-  readonly history: (key: KeyInput<K>, options?: CallOptions) => Promise<WatchEvent<V, K>[]>;
-  readonly deleted: (prefix?: KeyInput<K>, options?: CallOptions) => Promise<DeletedPair<V, K>[]>;
-  readonly view: (key?: KeyInput<K>, options?: ViewOptions<K>) => holdfast.View<V, K>;
-  readonly lease: (options: LeaseOptions) => Promise<client.Lease>;
-  readonly endpoints: readonly string[];
-  readonly clock: Clock;
-  readonly closed: boolean;
-  readonly onClose: (listener: () => void) => () => void;
-  readonly close: () => void;
-  readonly [Symbol.asyncDispose]: () => Promise<void>;
-}
 export type BadAnswerErrorMembers = ClientErrorMembers;
 export type ClosedErrorMembers = ClientErrorMembers;
 export type InvalidUseErrorMembers = ClientErrorMembers;
@@ -1626,28 +1489,6 @@ export interface Transport {
   readonly local: boolean;
   readonly connect: (endpoint: string, tls?: TlsOptions) => Channel;
 }
-export interface TimeToLive<K = string> {
-  readonly ttlSeconds: number;
-  readonly grantedTtlSeconds: number;
-  readonly keys: readonly K[];
-}
-export interface LeaseClientMembers<K> {
-  readonly open: (options: LeaseOptions) => Promise<client.Lease>;
-  readonly adopt: (lease: LeaseInput, options?: CallOptions) => Promise<client.Lease>;
-  readonly grant: (options: GrantOptions) => Promise<{
-    readonly id: bigint;
-    readonly ttlSeconds: number;
-  }>;
-  readonly revoke: (lease: LeaseInput, options?: CallOptions) => Promise<void>;
-  readonly keepAliveOnce: (lease: LeaseInput, options?: CallOptions) => Promise<number>;
-  readonly timeToLive: (
-    lease: LeaseInput,
-    options?: CallOptions & {
-      readonly keys?: boolean;
-    },
-  ) => Promise<TimeToLive<K> | undefined>;
-  readonly list: (options?: CallOptions) => Promise<readonly bigint[]>;
-}
 export type LeaseEnd = "unconfirmed" | "expired" | "closed";
 export interface LeaseLostErrorMembers extends ClientErrorMembers {
   readonly lease: bigint;
@@ -1680,40 +1521,6 @@ export interface LocalClientOptions {
 export interface CertificateErrorMembers extends ClientErrorMembers {
   readonly endpoint: string;
   readonly refusedBy: "client" | "server";
-}
-export interface ViewChange<V = string, K = string> {
-  readonly events: readonly WatchEvent<V, K>[];
-  readonly revision: number;
-  readonly resynchronized: boolean;
-}
-export interface ViewMembers<V = string, K = string> {
-  readonly ready: Promise<void>;
-  readonly ended: Promise<holdfast.EtcdError>;
-  readonly revision: number;
-  readonly size: number;
-  readonly open: boolean;
-  readonly get: (key: KeyInput<K>) => KeyValue2<V, K> | undefined;
-  readonly has: (key: KeyInput<K>) => boolean;
-  readonly list: () => readonly KeyValue2<V, K>[];
-  readonly [Symbol.iterator]: () => IterableIterator<KeyValue2<V, K>>;
-  readonly atLeast: (revision: number, options?: Pick<CallOptions, "signal" | "timeoutMs">) => Promise<this>;
-  readonly until: <T>(condition: (view: this) => T | undefined, options?: Pick<CallOptions, "signal" | "timeoutMs">) => Promise<T>;
-  readonly untilTrue: (
-    condition: (view: this) => boolean | undefined,
-    options?: Pick<CallOptions, "signal" | "timeoutMs">,
-  ) => Promise<void>;
-  readonly onChange: (listener: (change: ViewChange<V, K>) => void) => () => void;
-  readonly close: () => void;
-  readonly [Symbol.asyncDispose]: () => Promise<void>;
-}
-export interface WatcherMembers<V = string, K = string> {
-  readonly ready: Promise<number>;
-  readonly position: number;
-  readonly next: () => Promise<IteratorResult<WatchBatch<V, K>, undefined>>;
-  readonly return: () => Promise<IteratorResult<WatchBatch<V, K>, undefined>>;
-  readonly close: () => void;
-  readonly [Symbol.asyncIterator]: () => this;
-  readonly [Symbol.asyncDispose]: () => Promise<void>;
 }
 export interface ConnectOptions {
   readonly endpoints: readonly string[];
@@ -1895,6 +1702,42 @@ export interface UsageOptions extends MemberCallOptions {
   readonly limit?: number | undefined;
   readonly serializable?: boolean | undefined;
 }
+export interface CursorOptions<K = string> extends CallOptions, KeySelection<K> {
+  readonly from?: KeyInput<K> | undefined;
+  readonly before?: KeyInput<K> | undefined;
+  readonly limit?: number | undefined;
+  readonly descending?: boolean | undefined;
+  readonly cursor?: string | null | undefined;
+  readonly serializable?: boolean | undefined;
+}
+export interface Page<V = string, K = string> {
+  readonly kvs: readonly KeyValue2<V, K>[];
+  readonly next: string | undefined;
+  readonly previous: string | undefined;
+  readonly revision: number;
+}
+export interface DeletedPair<V = string, K = string> {
+  readonly kv: KeyValue2<V, K>;
+  readonly revision: number;
+}
+export interface GrantOptions extends CallOptions {
+  readonly ttlSeconds: number;
+  readonly id?: bigint | undefined;
+}
+export interface LeaseOptions extends GrantOptions {
+  readonly keepAlive?: boolean | undefined;
+}
+export interface TimeToLive<K = string> {
+  readonly ttlSeconds: number;
+  readonly grantedTtlSeconds: number;
+  readonly keys: readonly K[];
+}
+export interface PageOptions<K = string> extends CallOptions, KeySelection<K> {
+  readonly pageSize?: number | undefined;
+  readonly revision?: number | undefined;
+  readonly serializable?: boolean | undefined;
+  readonly descending?: boolean | undefined;
+}
 export interface Usage2 {
   readonly key: string;
   readonly keys: number;
@@ -1911,6 +1754,76 @@ export interface UsageReport {
   readonly keys: readonly Usage2[];
   readonly limits: readonly Usage2[];
   readonly partial: boolean;
+}
+export interface ResponseHeader2 {
+  readonly clusterId: bigint;
+  readonly memberId: bigint;
+  readonly revision: number;
+  readonly raftTerm: number;
+}
+export interface DeleteResult<V = string, K = string> {
+  readonly deleted: number;
+  readonly previous: readonly KeyValue2<V, K>[];
+  readonly revision: number;
+  readonly header: ResponseHeader2;
+}
+export interface RangeResult<V = string, K = string> {
+  readonly kvs: readonly KeyValue2<V, K>[];
+  readonly count: number;
+  readonly more: boolean;
+  readonly revision: number;
+  readonly header: ResponseHeader2;
+}
+export type KeyInfo<K = string> = Omit<KeyValue2<unknown, K>, "value" | "lease">;
+export interface KeysResult<K = string> extends Omit<RangeResult<unknown, K>, "kvs"> {
+  readonly keys: readonly KeyInfo<K>[];
+}
+export interface PutResult<V = string, K = string> {
+  readonly revision: number;
+  readonly previous: KeyValue2<V, K> | undefined;
+  readonly header: ResponseHeader2;
+}
+export type Schemas = Readonly<Record<string, StandardSchema>>;
+export type OutputOf<Schema extends StandardSchema> = NonNullable<Schema["~standard"]["types"]>["output"];
+export type KeyOf<S extends Schemas> = keyof S & string;
+export type AnyOutput<S extends Schemas> = OutputOf<S[KeyOf<S>]>;
+export type InputOf<Schema extends StandardSchema> = NonNullable<Schema["~standard"]["types"]>["input"];
+export interface ViewOptions<K = string> extends KeySelection<K> {
+  readonly onUndecodable?: ((error: holdfast.EtcdError) => void) | undefined;
+  readonly requireLeader?: boolean | undefined;
+  readonly signal?: AbortSignal | undefined;
+}
+export interface TypedKeysView<S extends Schemas> extends Omit<holdfast.View<AnyOutput<S>>, "get"> {
+  readonly get: <Key extends KeyOf<S>>(key: Key) => KeyValue2<OutputOf<S[Key]>> | undefined;
+}
+export interface TypedKeysClient<S extends Schemas>
+  extends Omit<
+    holdfast.EtcdClient<AnyOutput<S>>,
+    "get" | "put" | "view" | "getMany" | "namespace" | "withKeys" | "withTextKeys" | "encodeValue" | "decodeValue"
+  > {
+  readonly get: <Key extends KeyOf<S>>(key: Key, options?: GetOptions) => Promise<KeyValue2<OutputOf<S[Key]>> | undefined>;
+  readonly put: <Key extends KeyOf<S>>(key: Key, value: InputOf<S[Key]>, options?: PutOptions) => Promise<PutResult<AnyOutput<S>, string>>;
+  readonly view: (key?: string, options?: ViewOptions) => TypedKeysView<S>;
+  readonly getMany: <const Keys extends readonly KeyOf<S>[]>(
+    keys: Keys,
+    options?: GetOptions,
+  ) => Promise<{
+    -readonly [I in keyof Keys]: KeyValue2<OutputOf<S[Keys[I]]>> | undefined;
+  }>;
+}
+export interface ViewChange<V = string, K = string> {
+  readonly events: readonly WatchEvent<V, K>[];
+  readonly revision: number;
+  readonly resynchronized: boolean;
+}
+export interface WatchOptions<K = string> extends KeySelection<K> {
+  readonly fromRevision?: number | undefined;
+  readonly previous?: boolean | undefined;
+  readonly only?: "puts" | "deletes" | undefined;
+  readonly progress?: boolean | undefined;
+  readonly requireLeader?: boolean | undefined;
+  readonly bufferedEventsMax?: number | undefined;
+  readonly signal?: AbortSignal | undefined;
 }
 export interface GrpcOptions {
   readonly tls?: TlsOptions | undefined;
@@ -1930,7 +1843,8 @@ export interface BarrierMembers {
 }
 export type KeyParts = KeyPart | readonly [KeyPart] | readonly KeyPart[];
 // The changelog lists it: an index has paths instead of a function, and no `version`.
-export type IndexDefinition<T> = Pick<concurrency.IndexDefinition<T>, "key" | "unique">;
+export type IndexDefinition<T> = Pick<concurrency.IndexDefinition<T>, "key" | "keys" | "unique">;
+export type MultiKeyIndexDefinition<T> = Pick<concurrency.MultiKeyIndexDefinition<T>, "key" | "keys" | "unique">;
 export type IndexDefinitions<T> = concurrency.IndexDefinitions<T>;
 export interface CollectionOptions<T, Id, Indexes> {
   readonly schema?: StandardSchema<unknown, T> | undefined;
@@ -1962,13 +1876,6 @@ export type UniqueIndex<Indexes> = {
     : never;
 }[keyof Indexes] &
   string;
-export interface CollectionTransaction<T, Id, Indexes> {
-  readonly get: (id: Id) => Promise<T | undefined>;
-  readonly getBy: <Name extends UniqueIndex<Indexes>>(index: Name, key: concurrency.IndexKey<T, Indexes[Name]>) => Promise<T | undefined>;
-  readonly put: (record: T, options?: WriteOptions) => Promise<void>;
-  readonly update: (id: Id, change: (record: T) => T, options?: WriteOptions) => Promise<T | undefined>;
-  readonly delete: (id: Id) => Promise<boolean>;
-}
 export interface RecordSelection<Name extends string = string> extends WaitOptions {
   readonly index?: Name | undefined;
   readonly parts?: readonly KeyPart[] | undefined;
@@ -1979,6 +1886,61 @@ export interface RecordPageOptions<Name extends string = string> extends RecordS
   readonly limit?: number | undefined;
   readonly descending?: boolean | undefined;
   readonly cursor?: string | null | undefined;
+}
+export type Wide<Part> = Part extends string
+  ? string
+  : Part extends number | bigint
+    ? number | bigint
+    : Part extends boolean
+      ? boolean
+      : Part extends Date | Instant
+        ? Date | Instant
+        : Part;
+export type Leading<List> = List extends readonly [infer First, ...infer Rest]
+  ? readonly [Wide<First>] | readonly [Wide<First>, ...Leading<Rest>]
+  : List extends readonly []
+    ? never
+    : List extends readonly (infer Part)[]
+      ? readonly Wide<Part>[]
+      : never;
+export type After<List, Parts> = Parts extends readonly [unknown, ...infer More]
+  ? After<List extends readonly [unknown, ...infer Rest] ? Rest : List, More>
+  : List;
+export type ExpectedKey<Name, List, Parts extends readonly unknown[]> = number extends Parts["length"]
+  ? KeyParts
+  : Name extends "parts"
+    ? Leading<List> | readonly []
+    : Leading<After<List, Parts>> | Leading<After<List, Parts>>[0];
+export type PartList<Key> = unknown extends Key ? readonly KeyPart[] : Key extends KeyPart ? [Key] : Key;
+export type SelectedKey<Name, Id, Indexes> = Name extends keyof Indexes ? Indexes[Name] : Id;
+export type Option<Given, Name> = Name extends keyof Given ? Given[Name] : undefined;
+export type GivenParts<Given, Parts = Option<Given, "parts">> = Parts extends readonly unknown[] ? Parts : [];
+export type Expected<Given, Id, Indexes, Absent, Options> = {
+  readonly [Name in keyof Given]: Name extends "parts" | "from" | "before"
+    ? Absent | ExpectedKey<Name, PartList<SelectedKey<Option<Given, "index">, Id, Indexes>>, GivenParts<Given>>
+    : Name extends "index"
+      ? Absent | string
+      : Name extends keyof Options
+        ? unknown
+        : never;
+};
+export type CheckedSelection<Given, Id, Indexes, Absent, Options = RecordPageOptions> = Given &
+  NoInfer<Expected<Given, Id, Indexes, Absent, Options>>;
+export interface RecordRangeOptions<Name extends string = string> extends Omit<RecordSelection<Name>, keyof WaitOptions> {
+  readonly limit?: number | undefined;
+  readonly descending?: boolean | undefined;
+}
+export interface CollectionTransaction<T, Id, Indexes> {
+  readonly get: (id: Id) => Promise<T | undefined>;
+  readonly getBy: <Name extends UniqueIndex<Indexes>>(index: Name, key: concurrency.IndexKey<T, Indexes[Name]>) => Promise<T | undefined>;
+  readonly range: <const Given extends RecordRangeOptions<keyof Indexes & string>>(
+    selection: CheckedSelection<Given, Id, concurrency.KeysByIndex<T, Indexes>, undefined, RecordRangeOptions>,
+  ) => Promise<T[]>;
+  // The changelog lists it: `create` returns the record.
+  readonly create: (record: T, options?: Omit<WriteOptions, "keepLease">) => Promise<unknown>;
+  readonly put: (record: T, options?: WriteOptions) => Promise<void>;
+  readonly update: (id: Id, change: (record: T) => T, options?: WriteOptions) => Promise<T | undefined>;
+  readonly delete: (id: Id) => Promise<boolean>;
 }
 export interface UndecodableRecord {
   readonly key: string;
@@ -1992,9 +1954,18 @@ export interface RecordPage<T> {
   readonly previous: string | undefined;
   readonly revision: number;
 }
+export interface RecordWatchOptions<Name extends string = string> extends Omit<RecordSelection<Name>, "timeoutMs"> {
+  readonly fromRevision?: number | undefined;
+  readonly progress?: boolean | undefined;
+}
 export interface BulkResult {
   readonly count: number;
+  readonly skipped: number;
   readonly undecodable: readonly UndecodableRecord[];
+}
+export interface BackfillProgress {
+  readonly total: number;
+  readonly remaining: number;
 }
 export interface CollectionMembers<T, Id extends KeyParts = KeyParts, Indexes extends IndexDefinitions<T> = IndexDefinitions<T>> {
   readonly prefix: string;
@@ -2005,14 +1976,39 @@ export interface CollectionMembers<T, Id extends KeyParts = KeyParts, Indexes ex
     key: concurrency.IndexKey<T, Indexes[Name]>,
     options?: WaitOptions,
   ) => Promise<T | undefined>;
-  readonly page: (options?: RecordPageOptions<keyof Indexes & string>) => Promise<RecordPage<T>>;
+  readonly page: <const Given extends RecordPageOptions<keyof Indexes & string>>(
+    selection?: CheckedSelection<Given, Id, concurrency.KeysByIndex<T, Indexes>, undefined>,
+  ) => Promise<RecordPage<T>>;
+  readonly records: <const Given extends Omit<RecordPageOptions<keyof Indexes & string>, "limit" | "cursor">>(
+    selection?: CheckedSelection<Given, Id, concurrency.KeysByIndex<T, Indexes>, undefined, Omit<RecordPageOptions, "limit" | "cursor">>,
+  ) => AsyncGenerator<T, void, undefined>;
+  readonly count: <const Given extends RecordSelection<keyof Indexes & string>>(
+    selection?: CheckedSelection<Given, Id, concurrency.KeysByIndex<T, Indexes>, undefined, RecordSelection>,
+  ) => Promise<number>;
+  readonly watch: <const Given extends RecordWatchOptions<keyof Indexes & string>>(
+    selection?: CheckedSelection<Given, Id, concurrency.KeysByIndex<T, Indexes>, undefined, RecordWatchOptions>,
+  ) => concurrency.RecordWatcher<T>;
   readonly put: (record: T, options?: WriteOptions & WaitOptions) => Promise<void>;
+  // The changelog lists it: `create` returns the record.
+  readonly create: (record: T, options?: Omit<WriteOptions, "keepLease"> & WaitOptions) => Promise<unknown>;
+  readonly putAll: (records: Iterable<T> | AsyncIterable<T>, options?: WriteOptions & WaitOptions) => Promise<number>;
+  readonly touch: (
+    id: Id,
+    options: {
+      readonly ttlSeconds: number;
+    } & WaitOptions,
+  ) => Promise<boolean>;
   readonly update: (id: Id, change: (record: T) => T, options?: WriteOptions & WaitOptions) => Promise<T | undefined>;
   readonly delete: (id: Id, options?: WaitOptions) => Promise<boolean>;
-  // The changelog lists it: the selections of these two may not have `undefined`.
-  readonly updateAll: (selection: never, change: (record: T) => T | undefined) => Promise<BulkResult>;
-  readonly deleteAll: (selection: never) => Promise<BulkResult>;
+  readonly updateAll: <const Given extends RecordSelection<keyof Indexes & string>>(
+    selection: CheckedSelection<Given, Id, concurrency.KeysByIndex<T, Indexes>, never>,
+    change: (record: T) => T | undefined,
+  ) => Promise<BulkResult>;
+  readonly deleteAll: <const Given extends RecordSelection<keyof Indexes & string>>(
+    selection: CheckedSelection<Given, Id, concurrency.KeysByIndex<T, Indexes>, never>,
+  ) => Promise<BulkResult>;
   readonly indexed: (options?: WaitOptions) => Promise<void>;
+  readonly backfillProgress: (index: keyof Indexes & string, options?: WaitOptions) => Promise<BackfillProgress>;
   readonly rebuild: (options?: WaitOptions) => Promise<void>;
   readonly dropOtherIndexes: (options?: WaitOptions) => Promise<string[]>;
 }
@@ -2045,9 +2041,14 @@ export interface DuplicateErrorMembers extends ClientErrorMembers {
   readonly index: string;
   readonly duplicates: readonly Duplicate[];
 }
+export interface IndexMismatchErrorMembers extends ClientErrorMembers {
+  readonly index: string;
+  readonly ids: readonly KeyParts[];
+}
 export interface IndexNotReadyErrorMembers extends ClientErrorMembers {
   readonly index: string;
 }
+export type JobExistsErrorMembers = ClientErrorMembers;
 export interface JobLostErrorMembers extends ClientErrorMembers {
   readonly key: string;
 }
@@ -2055,6 +2056,9 @@ export interface LockLostErrorMembers extends ClientErrorMembers {
   readonly key: string;
 }
 export type QueueFullErrorMembers = RpcErrorMembers;
+export interface RecordExistsErrorMembers extends ClientErrorMembers {
+  readonly id: KeyParts;
+}
 export type ScheduleClockErrorMembers = ClientErrorMembers;
 export interface StmConflictErrorMembers extends ClientErrorMembers {
   readonly attempts: number;
@@ -2066,7 +2070,7 @@ export type RetryAfterOptions = (
       readonly delayMs: number;
     }
   | {
-      readonly runAt: Date;
+      readonly runAt: Date | Instant;
     }
 ) & {
   readonly cause?: unknown;
@@ -2102,7 +2106,7 @@ export interface WorkQueueOptions extends RetryOptions {
 }
 export interface DueOptions {
   readonly delayMs?: number | undefined;
-  readonly runAt?: Date | undefined;
+  readonly runAt?: Date | Instant | undefined;
 }
 export interface JobOptions extends DueOptions {
   readonly id?: string | undefined;
@@ -2160,7 +2164,7 @@ export interface RescheduleOptions extends CallOptions {
   readonly delayMs: number;
 }
 export interface RescheduleAtOptions extends CallOptions {
-  readonly runAt: Date;
+  readonly runAt: Date | Instant;
 }
 export interface QueueCounts {
   readonly waiting: number;
@@ -2390,21 +2394,28 @@ export interface ConcurrencyExports {
     readonly prototype: unknown;
     new ({ collection, index, duplicates }: { collection: string; index: string; duplicates: readonly Duplicate[] }): DuplicateErrorMembers;
   };
+  readonly IndexMismatchError: {
+    readonly prototype: unknown;
+    new ({ collection, index, ids }: { collection: string; index: string; ids: readonly KeyParts[] }): IndexMismatchErrorMembers;
+  };
   readonly IndexNotReadyError: {
     readonly prototype: unknown;
     new (
       {
         collection,
         index,
+        hasOldWriter,
       }: {
         collection: string;
         index: string;
+        hasOldWriter?: boolean;
       },
       options?: {
         cause?: unknown;
       },
     ): IndexNotReadyErrorMembers;
   };
+  readonly JobExistsError: { readonly prototype: unknown; new (message: string): JobExistsErrorMembers };
   readonly JobLostError: {
     readonly prototype: unknown;
     new (
@@ -2435,6 +2446,10 @@ export interface ConcurrencyExports {
         cause?: unknown;
       },
     ): QueueFullErrorMembers;
+  };
+  readonly RecordExistsError: {
+    readonly prototype: unknown;
+    new ({ collection, id }: { collection: string; id: KeyParts }): RecordExistsErrorMembers;
   };
   readonly ScheduleClockError: {
     readonly prototype: unknown;
@@ -2521,6 +2536,16 @@ export interface ConcurrencyExports {
     fn: (lock: LockContext<V, K>) => Promise<T> | T,
     options?: LockOptions,
   ) => Promise<T>;
+}
+export interface RecordChange<T> {
+  readonly type: "enter" | "change" | "leave";
+  readonly id: KeyParts;
+  readonly record: T;
+  readonly revision: number;
+}
+export interface RecordBatch<T> {
+  readonly changes: readonly RecordChange<T>[];
+  readonly revision: number;
 }
 export interface Provider {
   readonly id: string;
@@ -2628,6 +2653,81 @@ export interface TestingExports {
   readonly useTestEtcd: (hooks: Hooks, options?: TestEtcdOptions) => () => testing.TestEtcd;
   readonly VirtualClock: { readonly prototype: unknown; new (): VirtualClockMembers };
 }
+export interface EtcdClientMembers<V = string, K = string> {
+  readonly leases: client.LeaseClient<K>;
+  readonly cluster: client.ClusterClient;
+  readonly maintenance: client.MaintenanceClient;
+  readonly auth: client.AuthClient;
+  readonly namespace: ((prefix: string | Uint8Array) => holdfast.EtcdClient<V, K>) &
+    (<S extends Schemas>(prefix: string | Uint8Array, schemas: S) => TypedKeysClient<S>);
+  readonly withValues: <Other>(codec: Codec<Other>) => holdfast.EtcdClient<Other, K>;
+  readonly withKeys: <Other>(codec: Codec<Other>) => holdfast.EtcdClient<V, Other>;
+  readonly raw: () => holdfast.EtcdClient<Uint8Array, Uint8Array>;
+  readonly text: () => holdfast.EtcdClient<string, string>;
+  readonly withTextKeys: () => holdfast.EtcdClient<V, string>;
+  readonly encodeKey: (key: KeyInput<K>) => Uint8Array;
+  readonly encodeValue: (value: ValueInput<V>) => Uint8Array;
+  readonly decodeValue: (stored: Uint8Array) => V;
+  readonly get: (key: KeyInput<K>, options?: GetOptions) => Promise<KeyValue2<V, K> | undefined>;
+  readonly getMany: (keys: readonly KeyInput<K>[], options?: GetOptions) => Promise<(KeyValue2<V, K> | undefined)[]>;
+  readonly range: (key: KeyInput<K>, options?: RangeOptions<K>) => Promise<RangeResult<V, K>>;
+  readonly keys: (key: KeyInput<K>, options?: RangeOptions<K>) => Promise<KeysResult<K>>;
+  readonly count: (key: KeyInput<K>, options?: RangeOptions<K>) => Promise<number>;
+  readonly pages: (key: KeyInput<K>, options?: PageOptions<K>) => AsyncGenerator<RangeResult<V, K>, void, undefined>;
+  readonly entries: (key: KeyInput<K>, options?: PageOptions<K>) => AsyncGenerator<KeyValue2<V, K>, void, undefined>;
+  readonly page: (key: KeyInput<K>, options?: CursorOptions<K>) => Promise<Page<V, K>>;
+  readonly put: (key: KeyInput<K>, value: ValueInput<V>, options?: PutOptions) => Promise<PutResult<V, K>>;
+  readonly touch: (key: KeyInput<K>, options?: CallOptions & Pick<PutOptions, "lease" | "ttlSeconds">) => Promise<PutResult<V, K>>;
+  readonly delete: (key: KeyInput<K>, options?: DeleteOptions<K>) => Promise<DeleteResult<V, K>>;
+  readonly txn: () => client.TxnBuilder<V, K>;
+  readonly compact: (
+    revision: number,
+    options?: CallOptions & {
+      readonly physical?: boolean;
+    },
+  ) => Promise<void>;
+  readonly revision: (options?: CallOptions) => Promise<number>;
+  readonly watch: (key: KeyInput<K>, options?: WatchOptions<K>) => holdfast.Watcher<V, K>;
+  readonly history: (key: KeyInput<K>, options?: CallOptions) => Promise<WatchEvent<V, K>[]>;
+  readonly deleted: (prefix?: KeyInput<K>, options?: CallOptions) => Promise<DeletedPair<V, K>[]>;
+  readonly view: (key?: KeyInput<K>, options?: ViewOptions<K>) => holdfast.View<V, K>;
+  readonly lease: (options: LeaseOptions) => Promise<client.Lease>;
+  readonly endpoints: readonly string[];
+  readonly clock: Clock;
+  readonly closed: boolean;
+  readonly onClose: (listener: () => void) => () => void;
+  readonly close: () => void;
+  readonly [Symbol.asyncDispose]: () => Promise<void>;
+}
+export interface ViewMembers<V = string, K = string> {
+  readonly ready: Promise<void>;
+  readonly ended: Promise<holdfast.EtcdError>;
+  readonly revision: number;
+  readonly size: number;
+  readonly open: boolean;
+  readonly get: (key: KeyInput<K>) => KeyValue2<V, K> | undefined;
+  readonly has: (key: KeyInput<K>) => boolean;
+  readonly list: () => readonly KeyValue2<V, K>[];
+  readonly [Symbol.iterator]: () => IterableIterator<KeyValue2<V, K>>;
+  readonly atLeast: (revision: number, options?: Pick<CallOptions, "signal" | "timeoutMs">) => Promise<this>;
+  readonly until: <T>(condition: (view: this) => T | undefined, options?: Pick<CallOptions, "signal" | "timeoutMs">) => Promise<T>;
+  readonly untilTrue: (
+    condition: (view: this) => boolean | undefined,
+    options?: Pick<CallOptions, "signal" | "timeoutMs">,
+  ) => Promise<void>;
+  readonly onChange: (listener: (change: ViewChange<V, K>) => void) => () => void;
+  readonly close: () => void;
+  readonly [Symbol.asyncDispose]: () => Promise<void>;
+}
+export interface WatcherMembers<V = string, K = string> {
+  readonly ready: Promise<number>;
+  readonly position: number;
+  readonly next: () => Promise<IteratorResult<WatchBatch<V, K>, undefined>>;
+  readonly return: () => Promise<IteratorResult<WatchBatch<V, K>, undefined>>;
+  readonly close: () => void;
+  readonly [Symbol.asyncIterator]: () => this;
+  readonly [Symbol.asyncDispose]: () => Promise<void>;
+}
 export type PermissionName = "READ" | "WRITE" | "READWRITE";
 export interface AuthClientMembers {
   readonly status: (options?: CallOptions) => Promise<AuthStatusResponse>;
@@ -2712,6 +2812,23 @@ export interface LeaseMembers {
   readonly close: (options?: CallOptions) => Promise<void>;
   readonly [Symbol.asyncDispose]: () => Promise<void>;
 }
+export interface LeaseClientMembers<K> {
+  readonly open: (options: LeaseOptions) => Promise<client.Lease>;
+  readonly adopt: (lease: LeaseInput, options?: CallOptions) => Promise<client.Lease>;
+  readonly grant: (options: GrantOptions) => Promise<{
+    readonly id: bigint;
+    readonly ttlSeconds: number;
+  }>;
+  readonly revoke: (lease: LeaseInput, options?: CallOptions) => Promise<void>;
+  readonly keepAliveOnce: (lease: LeaseInput, options?: CallOptions) => Promise<number>;
+  readonly timeToLive: (
+    lease: LeaseInput,
+    options?: CallOptions & {
+      readonly keys?: boolean;
+    },
+  ) => Promise<TimeToLive<K> | undefined>;
+  readonly list: (options?: CallOptions) => Promise<readonly bigint[]>;
+}
 export type OpResult<O, V, K> = O extends {
   readonly op: "get";
 }
@@ -2756,6 +2873,14 @@ export interface TxnBuilderMembers<V, K, S extends readonly Op<V, K>[] = [], F e
   readonly do: <const More extends readonly Op<V, K>[]>(...ops: More) => client.TxnBuilder<V, K, [...S, ...More], F>;
   readonly else: <const More extends readonly Op<V, K>[]>(...ops: More) => client.TxnBuilder<V, K, S, [...F, ...More]>;
   readonly commit: (options?: CallOptions) => Promise<TxnResult<S, F, V, K>>;
+}
+export interface RecordWatcherMembers<T> {
+  readonly ready: Promise<number>;
+  readonly next: () => Promise<IteratorResult<RecordBatch<T>, undefined>>;
+  readonly return: () => Promise<IteratorResult<RecordBatch<T>, undefined>>;
+  readonly close: () => void;
+  readonly [Symbol.asyncIterator]: () => this;
+  readonly [Symbol.asyncDispose]: () => Promise<void>;
 }
 export interface DoubleBarrierMembers<_V = string, _K = string> {
   readonly name: string;
@@ -2945,6 +3070,7 @@ export type {
   GrpcCode as ClientGrpcCode,
   HttpJsonOptions as ClientHttpJsonOptions,
   InputOf as ClientInputOf,
+  Instant as ClientInstant,
   InvalidCursorError as ClientInvalidCursorError,
   InvalidUseError as ClientInvalidUseError,
   KeyChoice as ClientKeyChoice,
@@ -3026,6 +3152,7 @@ export type ClientDeletedPairMembers = Nothing<Exclude<keyof DeletedPair, keyof 
 export type ClientHttpJsonOptionsMembers = Nothing<Exclude<keyof HttpJsonOptions, keyof client.HttpJsonOptions>>;
 export type ClientLocalMemberMembers = Nothing<Exclude<keyof LocalMember, keyof client.LocalMember>>;
 export type ClientLocalServicesMembers = Nothing<Exclude<keyof LocalServices, keyof client.LocalServices>>;
+export type ClientInstantMembers = Nothing<Exclude<keyof Instant, keyof client.Instant>>;
 export type ClientKeyPathMembers = Nothing<Exclude<keyof KeyPath, keyof client.KeyPath>>;
 export type ClientGrantOptionsMembers = Nothing<Exclude<keyof GrantOptions, keyof client.GrantOptions>>;
 export type ClientLeaseOptionsMembers = Nothing<Exclude<keyof LeaseOptions, keyof client.LeaseOptions>>;
@@ -3068,9 +3195,11 @@ export const concurrencyExports: ConcurrencyExports = concurrency;
 export type {
   AnyTransaction as ConcurrencyAnyTransaction,
   AttemptContext as ConcurrencyAttemptContext,
+  BackfillProgress as ConcurrencyBackfillProgress,
   Barrier as ConcurrencyBarrier,
   BarrierHeldError as ConcurrencyBarrierHeldError,
   BulkResult as ConcurrencyBulkResult,
+  CheckedSelection as ConcurrencyCheckedSelection,
   CloseOptions as ConcurrencyCloseOptions,
   CodecTransaction as ConcurrencyCodecTransaction,
   Collection as ConcurrencyCollection,
@@ -3092,9 +3221,11 @@ export type {
   IndexDefinition as ConcurrencyIndexDefinition,
   IndexDefinitions as ConcurrencyIndexDefinitions,
   IndexKey as ConcurrencyIndexKey,
+  IndexMismatchError as ConcurrencyIndexMismatchError,
   IndexNotReadyError as ConcurrencyIndexNotReadyError,
   Isolation as ConcurrencyIsolation,
   Job as ConcurrencyJob,
+  JobExistsError as ConcurrencyJobExistsError,
   JobLostError as ConcurrencyJobLostError,
   JobOptions as ConcurrencyJobOptions,
   JobOrigin as ConcurrencyJobOrigin,
@@ -3108,6 +3239,7 @@ export type {
   LockContext as ConcurrencyLockContext,
   LockLostError as ConcurrencyLockLostError,
   MissedPolicy as ConcurrencyMissedPolicy,
+  MultiKeyIndexDefinition as ConcurrencyMultiKeyIndexDefinition,
   Mutex as ConcurrencyMutex,
   NonRetryableError as ConcurrencyNonRetryableError,
   OverlapPolicy as ConcurrencyOverlapPolicy,
@@ -3124,9 +3256,15 @@ export type {
   RateLimiter as ConcurrencyRateLimiter,
   RateLimiterOptions as ConcurrencyRateLimiterOptions,
   RateLimitStoreOptions as ConcurrencyRateLimitStoreOptions,
+  RecordBatch as ConcurrencyRecordBatch,
+  RecordChange as ConcurrencyRecordChange,
+  RecordExistsError as ConcurrencyRecordExistsError,
   RecordPage as ConcurrencyRecordPage,
   RecordPageOptions as ConcurrencyRecordPageOptions,
+  RecordRangeOptions as ConcurrencyRecordRangeOptions,
   RecordSelection as ConcurrencyRecordSelection,
+  RecordWatcher as ConcurrencyRecordWatcher,
+  RecordWatchOptions as ConcurrencyRecordWatchOptions,
   RegisterOptions as ConcurrencyRegisterOptions,
   Registration as ConcurrencyRegistration,
   ReplaceOptions as ConcurrencyReplaceOptions,
@@ -3161,6 +3299,7 @@ export type {
   WorkQueue as ConcurrencyWorkQueue,
   WorkQueueOptions as ConcurrencyWorkQueueOptions,
 } from "../../../../src/client/concurrency/index.ts";
+export type ConcurrencyBackfillProgressMembers = Nothing<Exclude<keyof BackfillProgress, keyof concurrency.BackfillProgress>>;
 export type ConcurrencyBulkResultMembers = Nothing<Exclude<keyof BulkResult, keyof concurrency.BulkResult>>;
 export type ConcurrencyCollectionOptionsMembers = Nothing<
   Exclude<keyof CollectionOptions<unknown, unknown, unknown>, keyof concurrency.CollectionOptions<unknown, unknown, unknown>>
@@ -3171,9 +3310,16 @@ export type ConcurrencyCollectionTransactionMembers = Nothing<
 export type ConcurrencyIndexDefinitionMembers = Nothing<
   Exclude<keyof IndexDefinition<unknown>, keyof concurrency.IndexDefinition<unknown>>
 >;
+export type ConcurrencyMultiKeyIndexDefinitionMembers = Nothing<
+  Exclude<keyof MultiKeyIndexDefinition<unknown>, keyof concurrency.MultiKeyIndexDefinition<unknown>>
+>;
+export type ConcurrencyRecordBatchMembers = Nothing<Exclude<keyof RecordBatch<unknown>, keyof concurrency.RecordBatch<unknown>>>;
+export type ConcurrencyRecordChangeMembers = Nothing<Exclude<keyof RecordChange<unknown>, keyof concurrency.RecordChange<unknown>>>;
 export type ConcurrencyRecordPageMembers = Nothing<Exclude<keyof RecordPage<unknown>, keyof concurrency.RecordPage<unknown>>>;
 export type ConcurrencyRecordPageOptionsMembers = Nothing<Exclude<keyof RecordPageOptions, keyof concurrency.RecordPageOptions>>;
+export type ConcurrencyRecordRangeOptionsMembers = Nothing<Exclude<keyof RecordRangeOptions, keyof concurrency.RecordRangeOptions>>;
 export type ConcurrencyRecordSelectionMembers = Nothing<Exclude<keyof RecordSelection, keyof concurrency.RecordSelection>>;
+export type ConcurrencyRecordWatchOptionsMembers = Nothing<Exclude<keyof RecordWatchOptions, keyof concurrency.RecordWatchOptions>>;
 export type ConcurrencyUndecodableRecordMembers = Nothing<Exclude<keyof UndecodableRecord, keyof concurrency.UndecodableRecord>>;
 export type ConcurrencySequenceOptionsMembers = Nothing<Exclude<keyof SequenceOptions, keyof concurrency.SequenceOptions>>;
 export type ConcurrencyLeaderMembers = Nothing<Exclude<keyof Leader, keyof concurrency.Leader>>;
@@ -3283,6 +3429,7 @@ export const barrierMembers = (now: concurrency.Barrier): BarrierMembers => now;
 export const collectionMembers = <T, Id extends KeyParts = KeyParts, const Indexes extends IndexDefinitions<T> = IndexDefinitions<T>>(
   now: concurrency.Collection<T, Id, Indexes>,
 ): CollectionMembers<T, Id, Indexes> => now;
+export const recordWatcherMembers = <T>(now: concurrency.RecordWatcher<T>): RecordWatcherMembers<T> => now;
 export const counterMembers = (now: concurrency.Counter): CounterMembers => now;
 export const sequenceMembers = (now: concurrency.Sequence): SequenceMembers => now;
 export const doubleBarrierMembers = <V, K>(now: concurrency.DoubleBarrier<V, K>): DoubleBarrierMembers<V, K> => now;
@@ -3290,10 +3437,13 @@ export const electionMembers = <V, K>(now: concurrency.Election<V, K>): Election
 export const leadershipMembers = <V, K>(now: concurrency.Leadership<V, K>): LeadershipMembers<V, K> => now;
 export const barrierHeldErrorMembers = (now: concurrency.BarrierHeldError): BarrierHeldErrorMembers => now;
 export const duplicateErrorMembers = (now: concurrency.DuplicateError): DuplicateErrorMembers => now;
+export const indexMismatchErrorMembers = (now: concurrency.IndexMismatchError): IndexMismatchErrorMembers => now;
 export const indexNotReadyErrorMembers = (now: concurrency.IndexNotReadyError): IndexNotReadyErrorMembers => now;
+export const jobExistsErrorMembers = (now: concurrency.JobExistsError): JobExistsErrorMembers => now;
 export const jobLostErrorMembers = (now: concurrency.JobLostError): JobLostErrorMembers => now;
 export const lockLostErrorMembers = (now: concurrency.LockLostError): LockLostErrorMembers => now;
 export const queueFullErrorMembers = (now: concurrency.QueueFullError): QueueFullErrorMembers => now;
+export const recordExistsErrorMembers = (now: concurrency.RecordExistsError): RecordExistsErrorMembers => now;
 export const scheduleClockErrorMembers = (now: concurrency.ScheduleClockError): ScheduleClockErrorMembers => now;
 export const stmConflictErrorMembers = (now: concurrency.StmConflictError): StmConflictErrorMembers => now;
 export const tooManyClientsErrorMembers = (now: concurrency.TooManyClientsError): TooManyClientsErrorMembers => now;
