@@ -27,21 +27,28 @@ const LIMITED = ["few/1", "few/2"];
 
 type People = ReturnType<typeof peopleOf>;
 
-/** Rounds of writes by a client of each version. The outcome of a call that fails is unknown. */
+/** Rounds of writes and jobs by a client of each version. The outcome of a call that fails is unknown. */
 class ApplicationLoad implements AsyncDisposable {
   readonly #versions: Readonly<Record<"old" | "new", People>>;
-  readonly #queue: concurrency.WorkQueue;
+  readonly #queues: readonly concurrency.WorkQueue[];
   readonly #stop = new AbortController();
   readonly #running: Promise<void>;
   /** Each `score` counts the acknowledged updates. */
   readonly #acknowledged: Person[] = [];
-  readonly #jobs = { added: new Set<string>(), ran: new Set<string>() };
-  readonly #worker: AsyncDisposable;
+  readonly #jobs = { added: new Set<string>(), ran: new Set<string>(), workers: new Set<number>() };
+  readonly #workers = new AsyncDisposableStack();
 
-  constructor(client: EtcdClient, old: People) {
-    this.#versions = { old, new: peopleOf(concurrency, client) };
-    this.#queue = new concurrency.WorkQueue(client, "jobs", { onError: () => undefined });
-    this.#worker = this.#queue.work(({ value }) => this.#jobs.ran.add(value));
+  constructor(client: EtcdClient, released: typeof concurrency, old: EtcdClient) {
+    this.#versions = { old: peopleOf(released, old), new: peopleOf(concurrency, client) };
+    const options = { onError: () => undefined };
+    this.#queues = [new released.WorkQueue(old, "jobs", options), new concurrency.WorkQueue(client, "jobs", options)];
+    for (const [at, queue] of this.#queues.entries()) {
+      const worker = queue.work(({ value }) => {
+        this.#jobs.ran.add(value);
+        this.#jobs.workers.add(at);
+      });
+      this.#workers.use(worker);
+    }
     this.#running = this.#run();
   }
 
@@ -56,7 +63,8 @@ class ApplicationLoad implements AsyncDisposable {
           await this.#create(people, { tenant, number, email: `${number}@example.test`, team: "new", score: 0 });
         }),
       );
-      if (await this.#queue.add(String(number), { key: `key ${number % 3}` }).catch(() => undefined)) this.#jobs.added.add(String(number));
+      const queue = this.#queues[number % 2] as concurrency.WorkQueue;
+      if (await queue.add(String(number), { key: `key ${number % 3}` }).catch(() => undefined)) this.#jobs.added.add(String(number));
     }
   }
 
@@ -81,10 +89,11 @@ class ApplicationLoad implements AsyncDisposable {
   async check(): Promise<void> {
     this.#stop.abort();
     await this.#running;
-    const { added, ran } = this.#jobs;
+    const { added, ran, workers } = this.#jobs;
     await eventually("all jobs have run", () => added.isSubsetOf(ran), DEADLINE_MS);
     expect(added.size).toBeGreaterThan(10);
-    await this.#worker[Symbol.asyncDispose]();
+    expect(workers.size).toBe(this.#queues.length);
+    await this.#workers.disposeAsync();
     for (const people of Object.values(this.#versions)) await this.checkRecords(people);
   }
 
@@ -107,7 +116,7 @@ class ApplicationLoad implements AsyncDisposable {
 
   async [Symbol.asyncDispose](): Promise<void> {
     this.#stop.abort();
-    await this.#worker[Symbol.asyncDispose]();
+    await this.#workers.disposeAsync();
     await this.#running;
   }
 }
@@ -140,10 +149,10 @@ test("a cluster with users, a backup, a limit, a collection and jobs upgrades an
   await Promise.all(DOCUMENTS.map(([key, value]) => old.put(key, value)));
   await old.maintenance.setLimit("few/", { keys: LIMITED.length });
   for (const key of LIMITED) await old.put(key, "");
-  const oldPeople = peopleOf(await releasedEntry<typeof concurrency>(checkout, "client/concurrency/index.js"), old);
-  await oldPeople.put({ tenant: "before", number: 0, email: "before@example.test", team: "new", score: 0 });
+  const oldRecipes = await releasedEntry<typeof concurrency>(checkout, "client/concurrency/index.js");
+  await peopleOf(oldRecipes, old).put({ tenant: "before", number: 0, email: "before@example.test", team: "new", score: 0 });
   await using load = await SteadyLoad.start(cluster.urls, ROOT_USER);
-  await using application = new ApplicationLoad(client, oldPeople);
+  await using application = new ApplicationLoad(client, oldRecipes, old);
 
   for (const kind of [current, released]) {
     for (const member of cluster.list) {
