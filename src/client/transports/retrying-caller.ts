@@ -20,7 +20,7 @@ import { type CallOptions, Deadline, unlessAborted } from "../deadline.ts";
 import { EndSignal } from "../end-signal.ts";
 import { ClosedError, canceledError, mayHaveHappened, UnavailableError } from "../errors.ts";
 import { warn } from "../warning.ts";
-import { StartingWatches } from "../watches/starting-watches.ts";
+import { type Hold, StartingWatches } from "../watches/starting-watches.ts";
 import type { Endpoints } from "./endpoints.ts";
 import { isCertificateRefused } from "./tls.ts";
 import { type Credentials, Tokens, wantsNewToken } from "./tokens.ts";
@@ -105,7 +105,7 @@ export class Caller {
     this.endpoints = options.endpoints;
     this.#timeoutMs = options.timeoutMs;
     this.#local = options.local;
-    this.startingWatches = options.local ? undefined : new StartingWatches(options.clock);
+    this.startingWatches = options.local ? undefined : new StartingWatches(this);
     this.#refused = options.embedded === true ? undefined : new Map();
     this.#token = options.token;
     this.#attemptMs = options.attemptMs ?? ATTEMPT_MS;
@@ -275,7 +275,7 @@ export class Caller {
     idempotent: boolean,
     withToken: boolean,
     signal: AbortSignal | undefined,
-    hold?: Promise<unknown>,
+    hold?: Hold,
   ): Promise<Response> {
     if (this.closed) throw new ClosedError();
     const { clock } = this;
@@ -287,7 +287,7 @@ export class Caller {
     let tried = false;
     let lastFailure: unknown;
     try {
-      if (hold !== undefined) await deadline.race(hold);
+      if (hold !== undefined) await hold(deadline, options);
       for (;;) {
         deadline.throwIfOver();
         const { channel: picked, waitMs } = this.endpoints.pick();

@@ -89,6 +89,11 @@ export class RawWatch {
     return this.#handle.position;
   }
 
+  /** Fixes the start of a watch from now on, unless that has started. */
+  startAfter(revision: number): void {
+    if (this.position === 0) this.#handle.advance(revision + 1);
+  }
+
   /** Resolves to undefined once the watch or its client is closed. */
   next(): Promise<RawBatch | undefined> {
     const batch = this.#queue.shift();

@@ -204,7 +204,7 @@ class Stream {
   /** Watches that are waiting to be created. */
   readonly #later = new Set<Watch>();
   /** Pending create requests, in response order. `watch` is undefined for a ping. */
-  #creating: { readonly id: bigint; readonly watch: Watch | undefined }[] = [];
+  #creating: { readonly id: bigint; readonly watch: Watch | undefined; readonly isFromNow?: boolean }[] = [];
   #progressAsked = 0;
   /**
    * Pending progress requests, with sequence number and time. The member drops those it cannot
@@ -268,7 +268,7 @@ class Stream {
     watch.createdAfter = undefined;
     watch.pieces = undefined;
     this.#byId.set(id, watch);
-    this.#creating.push({ id, watch });
+    this.#creating.push({ id, watch, isFromNow: watch.position === 0 });
     this.#send(session, { createRequest: this.#requestOf(watch, this.#serverAssignsIds ? 0n : id) });
   }
 
@@ -525,8 +525,14 @@ class Stream {
     }
     this.#tokensRefused = 0;
     if (this.#channel !== undefined) this.#hub.caller.endpoints.worked(this.#channel);
-    watch.createdAfter = this.#progressAsked;
     const revision = response.header?.revision ?? 0;
+    if (creation.isFromNow === true && watch.position > 0 && watch.position <= revision) {
+      // The watch got its position while the request was in flight, and the member has passed that.
+      this.withdraw(watch);
+      this.create(watch);
+      return;
+    }
+    watch.createdAfter = this.#progressAsked;
     if (watch.position === 0) watch.position = revision + 1;
     watch.sink.onCreated(revision);
   }

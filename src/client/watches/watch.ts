@@ -108,7 +108,7 @@ export class Watcher<V = string, K = string> implements AsyncIterableIterator<Wa
       bufferedEventsMax: options.bufferedEventsMax,
       signal: options.signal,
     });
-    if (this.position === 0) hub.caller.startingWatches?.add(range, this.#raw.ready, hub.silenceMs);
+    if (this.position === 0) hub.caller.startingWatches?.add(this.#raw, range, hub.silenceMs);
     this.ready = mayBeFolder(key, options) ? this.#readyUnlessFolder(hub, key) : this.#raw.ready;
     // Awaiting `ready` is optional. `next` also reports the error.
     this.ready.catch(() => undefined);
