@@ -159,8 +159,12 @@ export class JobTransaction<V> implements QueueTransaction<V> {
   }
 
   async #find(id: string): Promise<{ job: JobState | undefined }> {
-    const { layout, lookup } = this.#queue;
+    const { layout, lookup, records } = this.#queue;
     const { attempt } = this.#scope;
+    if (attempt.extraOps.some((one) => layout.additionIn(one, id, records.coding.prefix) !== undefined)) {
+      const problem = `the job ${JSON.stringify(decodeId(id))} was added with addOp, which later calls of its transaction cannot see`;
+      throw new InvalidUseError(`queue ${this.#queue.name}: ${problem}; add it with in(tx).replace instead`);
+    }
     const jobs = jobsOfRuns.get(attempt) ?? new TextMap<string, { job: JobState | undefined }>();
     jobsOfRuns.set(attempt, jobs);
     const name = this.#scope.nameOf(layout.jobs + id);

@@ -399,6 +399,11 @@ export class Attempt<V, K> {
     this.#extraOps.push(...ops);
   }
 
+  /** The operations that were passed to {@link do}. */
+  get extraOps(): readonly Op[] {
+    return this.#extraOps;
+  }
+
   /** Returns undefined on a conflict. */
   async commit(committer?: Committer<V, K>): Promise<{ revision: number } | undefined> {
     const ops = [...Array.from(this.#writes.values(), ({ operation }) => operation), ...this.#extraOps] as Op<V, K>[];

@@ -224,3 +224,27 @@ it("rejects bad input", () =>
     ];
     for (const call of calls) await expect(change(call), String(call)).rejects.toMatchObject({ reason: "invalid-use" });
   }));
+
+it("rejects a call for a job that addOp adds in the same transaction", () =>
+  simulated(async (run) => {
+    const { client, queue, drain } = setUp(run);
+    const afterAdd = (id: string, call: (jobs: QueueTransaction) => Promise<unknown>) =>
+      stm(client, async (tx) => {
+        if ((await queue.in(tx).get(id)) === undefined) tx.do(queue.addOp(id, { id }));
+        await call(queue.in(tx));
+      });
+    const calls: ((jobs: QueueTransaction) => Promise<unknown>)[] = [
+      (jobs) => jobs.cancel("a"),
+      (jobs) => jobs.setValue("a", "new"),
+      (jobs) => jobs.reschedule("a", { delayMs: HOUR_MS }),
+      (jobs) => jobs.replace("new", { id: "a" }),
+      (jobs) => jobs.get("a"),
+    ];
+    for (const call of calls) await expect(afterAdd("a", call), String(call)).rejects.toThrow(/"a".*addOp.*replace/);
+    await afterAdd("b", (jobs) => jobs.cancel("a"));
+    await stm(client, async (tx) => {
+      tx.do(queue.addOp("c", { id: "c" }));
+      await new WorkQueue(client, "q").in(tx).cancel("c"); // In another namespace.
+    });
+    expect(await drain()).toEqual(["b", "c"]);
+  }));
