@@ -11,6 +11,7 @@ import { isDeadlineExceeded } from "../errors.ts";
 import { op } from "../kv/txn.ts";
 import { outsideStm } from "../stm/stm-outside.ts";
 import type { AnyTransaction } from "../stm/stm-scope.ts";
+import { validationOf } from "../values/validation.ts";
 import { Batches } from "./batches.ts";
 import { endOf, type Index } from "./layout.ts";
 import { readMarks } from "./pending-marks.ts";
@@ -18,6 +19,7 @@ import { RecordWrites } from "./record-writes.ts";
 import { cannotWrite, despiteCompaction, type Stored, WAIT_MS } from "./stored.ts";
 import type { BackfillProgress } from "./types.ts";
 import { requireNoDuplicates } from "./unique-keys.ts";
+import { readBoth, schemaMismatch } from "./verify.ts";
 
 /**
  * Beside a busy old replica, a run need not end. A waiting call therefore also checks its progress.
@@ -158,15 +160,24 @@ export class Backfill<T> {
     const [{ records, owned }, after] = [stored.layout, utf8Text(cursor.stored)];
     const { kvs, last } = await read(records, { after, limit: size });
     const lists = await read(owned, { after, last });
+    const hasSchema = stored.layout.indexes.includes(index) && validationOf(stored.layout.codec) !== undefined;
     for (const [id, kv] of kvs) {
       scope.adopt(records + id, kv);
       scope.adopt(owned + id, lists.kvs.get(id));
       await writes.reindex(index, id);
+      if (hasSchema) this.#warnOfMismatch(index, kv.value);
     }
     if (last !== undefined) scope.put(index.pending, utf8Bytes(last));
     else scope.delete(index.pending);
     if (last === undefined && index.isUnique) scope.put(index.completed, EMPTY_BYTES);
     return last === undefined ? "filled" : "more";
+  }
+
+  /** Without this, only a program that calls `indexed` would learn that its reads miss records. */
+  #warnOfMismatch(index: Index, value: Uint8Array): void {
+    const stored = this.#stored;
+    const problem = schemaMismatch(stored, index, readBoth(stored, value));
+    if (problem !== undefined) stored.warn(index, `its reads miss records, because ${problem}; indexed() lists them`);
   }
 }
 

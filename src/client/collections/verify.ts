@@ -98,10 +98,8 @@ async function comparePage<T>(stored: Stored<T>, after: string, options: ReadOpt
   let count = 0;
   for (const [at, id] of ids.entries()) {
     const value = records.get(id)?.value;
-    let parsed = value && stored.parse(value);
-    const record = value && stored.decodable(value, parsed);
-    // Its check may have added defaults in place.
-    if (value !== undefined && record === parsed) parsed = stored.parse(value);
+    const read = value && readBoth(stored, value);
+    const parsed = read?.parsed;
     for (const index of layout.indexes) {
       const keys = owned[at] ?? [];
       const entries = keys.filter((key) => key.startsWith(index.entries));
@@ -110,10 +108,7 @@ async function comparePage<T>(stored: Stored<T>, after: string, options: ReadOpt
       try {
         const expected = index.keysOf(parsed).map((key) => index.entries + key + id);
         const isSame = expected.length === entries.length && expected.every((entry) => entries.includes(entry));
-        problem ??=
-          isSame || keys.includes(index.pending + id)
-            ? (misfitOf(index, record, parsed) ?? (value && conversionIn(stored, index, value, record, parsed)))
-            : PLAIN_WRITE;
+        problem ??= isSame || keys.includes(index.pending + id) ? read && schemaMismatch(stored, index, read) : PLAIN_WRITE;
       } catch (error) {
         problem = (error as Error).message;
       }
@@ -123,11 +118,31 @@ async function comparePage<T>(stored: Stored<T>, after: string, options: ReadOpt
   return { differences, count, last };
 }
 
+interface Read<T> {
+  readonly value: Uint8Array;
+  /** As an index sees it. */
+  readonly parsed: unknown;
+  /** As the program sees it. Undefined if the schema rejects it. */
+  readonly record: T | undefined;
+}
+
+export function readBoth<T>(stored: Stored<T>, value: Uint8Array): Read<T> {
+  const parsed = stored.parse(value);
+  const record = stored.decodable(value, parsed);
+  // Its check may have added defaults in place.
+  return { value, record, parsed: record === parsed ? stored.parse(value) : parsed };
+}
+
+/** Why the index lacks the record at the keys that the program reads in it. */
+export function schemaMismatch<T>(stored: Stored<T>, index: Index, read: Read<T>): string | undefined {
+  return misfitOf(index, read.record, read.parsed) ?? conversionIn(stored, index, read);
+}
+
 /**
  * A lookup by the value that a program reads misses a stored one that the schema converts. A fallback
  * is no conversion, because the stored value may be a newer release's, and is then the right key.
  */
-function conversionIn<T>(stored: Stored<T>, index: Index, value: Uint8Array, record: T | undefined, parsed: unknown): string | undefined {
+function conversionIn<T>(stored: Stored<T>, index: Index, { value, record, parsed }: Read<T>): string | undefined {
   for (const { names, isTime } of [...index.parts, ...index.conditions]) {
     const [seen, kept] = [valueAt(record, names), valueAt(parsed, names)];
     if (isTime || seen === kept || seen === undefined) continue;

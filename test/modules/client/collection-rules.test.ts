@@ -1,5 +1,6 @@
 /** The rules that `collection/layout.ts` states, on the inputs that have broken them. */
 import { AsyncResource } from "node:async_hooks";
+import { setImmediate } from "node:timers/promises";
 import { describe, expect, it } from "vitest";
 import { z } from "zod";
 import { Collection, DuplicateError, type IndexDefinitions, type RecordPageOptions, stm } from "../../../src/client/concurrency/index.ts";
@@ -8,6 +9,7 @@ import { msgpack } from "../../../src/client/msgpack.ts";
 import { type KeyWrite, type Plan, planOf, type ReadKeys } from "../../../src/layouts/collection-plan.ts";
 import { OldReplica } from "../../support/old-replica.ts";
 import { folderOf, started, withRole } from "./collection-setup.ts";
+import { warningsOf } from "./support.ts";
 
 interface User {
   readonly id: number;
@@ -191,6 +193,20 @@ describe("a read by index", { timeout: 60_000 }, () => {
       expect(await users.count({ index: "role" })).toBe(3);
     },
   );
+
+  it.each([
+    ["defaulted", z.string().default("member"), "role", "the field role is not stored"],
+    ["converted", z.string().toUpperCase(), "email", "the schema converts the stored field email"],
+    ["optional", z.string().optional(), "role", undefined],
+  ] as const)("warns about a %s field only if the index misses it, without a call of indexed", async (name, field, key, problem) => {
+    const [client, warnings] = [await started(), warningsOf("HOLDFAST_INDEX")];
+    await fill(open(client, {}), 3);
+    const schema = z.object({ id: z.number(), role: z.string().optional(), email: z.string() }).extend({ [key]: field });
+    const users = new Collection(client, "users", { schema, id: ({ id }) => Number(id), indexes: { [name]: { key } } });
+    await users.count({ index: name });
+    await setImmediate();
+    expect(warnings.filter((text) => text.includes(name))).toEqual(problem === undefined ? [] : [expect.stringContaining(problem)]);
+  });
 });
 
 describe("a unique index", { timeout: 60_000 }, () => {
