@@ -389,10 +389,26 @@ export class LeaseClient<K> {
   /**
    * Revokes a lease and deletes its keys.
    * @throws RpcError `lease-not-found`
+   * @throws InvalidUseError if it is the lease of `ttlSeconds`, and has the keys of several writes
    */
   async revoke(lease: LeaseInput, options?: CallOptions): Promise<void> {
     CALL_OPTIONS.check("revoke", options);
-    await this.#caller.unary(api.LeaseService.leaseRevoke, { id: leaseId(lease) }, options, "write");
+    const id = leaseId(lease);
+    if (api.deadlineOf(id) !== undefined) await this.#rejectShared(id, options);
+    await this.#caller.unary(api.LeaseService.leaseRevoke, { id }, options, "write");
+  }
+
+  /** Unrelated puts with a long TTL share a lease, which a program that revokes `kv.lease` cannot see. */
+  async #rejectShared(id: bigint, options: CallOptions | undefined): Promise<void> {
+    const { keys } = await this.#caller.unary(api.LeaseService.leaseTimeToLive, { id, keys: true }, options, "read");
+    let revision: number | undefined;
+    for (const key of keys.length > 1 ? keys : []) {
+      const [kv] = (await this.#caller.unary(api.KvService.range, api.RangeRequest.create({ key, keysOnly: true }), options, "read")).kvs;
+      revision ??= kv?.modRevision;
+      if (kv === undefined || kv.modRevision === revision) continue;
+      const problem = `lease ${id.toString(16)} was not revoked, because ${keys.length} keys of several puts with ttlSeconds share it`;
+      throw new InvalidUseError(`${problem}; delete the key instead, or attach it to a lease from leases.grant`);
+    }
   }
 
   /** Sends one keep-alive. Returns the new TTL in seconds, or 0 if the lease does not exist. */

@@ -3,6 +3,7 @@ import { describe, expect, expectTypeOf, it } from "vitest";
 import { z } from "zod";
 import { Collection, Counter, DuplicateError, stm, WorkQueue } from "../../../src/client/concurrency/index.ts";
 import { type EtcdClient, json, keyPath } from "../../../src/client/index.ts";
+import { startTestEtcd } from "../../../src/testing/index.ts";
 import { OldReplica } from "../../support/old-replica.ts";
 import { eventually } from "../../support/waiting.ts";
 import { folderOf, started } from "./collection-setup.ts";
@@ -168,14 +169,15 @@ describe("a collection", { timeout: 60_000 }, () => {
   });
 
   it("ends a record's index keys with its lease, also after an update and a backfill", async () => {
-    const client = await started();
+    await using etcd = await startTestEtcd();
+    const { client } = etcd;
     await oldUsers(client).put(user(1), { ttlSeconds: 1000 });
     const users = newUsers(client);
     await users.put(user(2), { ttlSeconds: 1000 });
     await users.put(user(2));
     await users.indexed();
     await users.update(1, (one) => ({ ...one, score: 9 }));
-    await client.leases.revoke((await client.get(`${users.prefix}#a1`))?.lease ?? 0n);
+    await etcd.advance(1_020_000);
     expect([await client.count("users/", { prefix: true }), idsOf(await users.page({ index: "team" }))]).toEqual([5 + 4, [2]]);
   });
 

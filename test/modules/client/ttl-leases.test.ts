@@ -23,6 +23,28 @@ test("revoking the lease of a rewritten key with a short TTL deletes no other ke
   expect([await client.count("", { prefix: true }), await client.get("19")]).toEqual([19, undefined]);
 });
 
+test("revoking the lease of a key with a long TTL is rejected if it would delete the keys of other puts", async () => {
+  await using etcd = await startTestEtcd();
+  const { client } = etcd;
+  let last = 0n;
+  for (let at = 0; at < 50; at += 1) last = await putFor(client.namespace(`${at}/`), "session", 3600);
+  await expect(client.namespace("49/").leases.revoke(last)).rejects.toMatchObject({ reason: "invalid-use" });
+  expect(await client.count("", { prefix: true })).toBe(50);
+});
+
+test("a program can revoke the long lease of one transaction's keys, once", async () => {
+  await using etcd = await startTestEtcd();
+  const { client } = etcd;
+  await client
+    .txn()
+    .do(op.put("a", "", { ttlSeconds: 3600 }), op.put("b", "", { ttlSeconds: 3600 }))
+    .commit();
+  const lease = (await client.get("a"))?.lease ?? 0n;
+  await client.leases.revoke(lease);
+  expect(await client.count("", { prefix: true })).toBe(0);
+  await expect(client.leases.revoke(lease)).rejects.toMatchObject({ reason: "lease-not-found" });
+});
+
 test("a program can revoke the lease that it has just replaced", async () => {
   await using etcd = await startTestEtcd();
   const { client } = etcd;
