@@ -264,7 +264,6 @@ export class MvccModel {
     const answer: RangeResponse = { header: header(headerRevision), kvs: [], more: false, count: all.length };
     if (request.countOnly) return answer;
     const { limit, minModRevision, maxModRevision, minCreateRevision, maxCreateRevision, sortOrder, sortTarget } = request;
-    const filtered = [minModRevision, maxModRevision, minCreateRevision, maxCreateRevision].some((bound) => bound !== 0);
     let pairs = all.filter(
       (pair) =>
         (minModRevision === 0 || pair.modRevision >= minModRevision) &&
@@ -272,7 +271,6 @@ export class MvccModel {
         (minCreateRevision === 0 || pair.createRevision >= minCreateRevision) &&
         (maxCreateRevision === 0 || pair.createRevision <= maxCreateRevision),
     );
-    if (sortOrder === 0 && !filtered && limit > 0) pairs = pairs.slice(0, limit + 1);
     const ascending = [...pairs].sort((a, b) => {
       if (sortTarget === 1) return a.version - b.version;
       if (sortTarget === 2) return a.createRevision - b.createRevision;

@@ -208,8 +208,7 @@ export class RangeRead {
   needs(mains: number[], subs: number[], places: number[]): void {
     if (this.#request.countOnly) return;
     this.#walk(this.#fetchMax, ALL);
-    // If the limit cuts before the sort, an earlier operation can make any examined row a result.
-    if (!this.#sortsByValue && (this.#fetchMax === ALL || this.#request.sortTarget === SortTarget.KEY)) {
+    if (!this.#sortsByValue) {
       this.#sortNow();
       this.#cut();
     }
@@ -525,9 +524,8 @@ export class RangeRead {
 
 /** The key-values that a range examines: all, unless a limit can cut before sorting. */
 export function examinedMax(request: RangeRequest): number {
-  // As in etcd, a sort target without an order sorts only the first limit + 1 keys.
   const { sortOrder, sortTarget, limit } = request;
-  const inOrder = sortOrder === SortOrder.NONE || (sortOrder === SortOrder.ASCEND && sortTarget === SortTarget.KEY);
+  const inOrder = sortTarget === SortTarget.KEY && sortOrder !== SortOrder.DESCEND;
   return (limit > 0 && inOrder && !hasFilters(request)) || isLastPage(request) ? limit + 1 : ALL;
 }
 

@@ -179,9 +179,6 @@ export class KvModel {
     if (maxModRevision !== 0) pairs = pairs.filter((pair) => pair.main <= maxModRevision);
     if (minCreateRevision !== 0) pairs = pairs.filter((pair) => pair.create >= minCreateRevision);
     if (maxCreateRevision !== 0) pairs = pairs.filter((pair) => pair.create <= maxCreateRevision);
-    const isFiltered = minModRevision !== 0 || maxModRevision !== 0 || minCreateRevision !== 0 || maxCreateRevision !== 0;
-    // Without an order only as many are looked at as are wanted, and one more.
-    if (sortOrder === api.SortOrder.NONE && !isFiltered && limit > 0) pairs = pairs.slice(0, limit + 1);
     if (sortTarget !== api.SortTarget.KEY || sortOrder === api.SortOrder.DESCEND) pairs = sorted(pairs, sortTarget, sortOrder);
     const more = limit > 0 && pairs.length > limit;
     if (more) pairs = pairs.slice(0, limit);

@@ -37,9 +37,13 @@ function sortColumn({ kvs }: RangeResponse, target: number): unknown[] {
   return kvs.map((kv) => [kv.key, kv.version, kv.createRevision, kv.modRevision, kv.value].map(plain)[target]);
 }
 
-/** etcd 3.7 omits the leases of a keys-only read. So it reads whole key-values, which are stripped here. */
+/**
+ * etcd 3.7 omits the leases of a keys-only read. So it reads whole key-values, which are stripped
+ * here. It also needs a sort order to sort the whole range.
+ */
 async function rangeOfEtcd(oracle: OracleEtcd, request: RangeRequest): Promise<RangeResponse> {
-  const response = await oracle.call("kv/range", RangeRequest, { ...request, keysOnly: false }, RangeResponse);
+  const sortOrder = request.sortOrder === 0 && request.sortTarget !== 0 ? 1 : request.sortOrder;
+  const response = await oracle.call("kv/range", RangeRequest, { ...request, keysOnly: false, sortOrder }, RangeResponse);
   stripValues(request, response);
   return response;
 }

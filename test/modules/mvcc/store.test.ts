@@ -424,15 +424,14 @@ describe("edge cases that clients can see", () => {
     expect(nested?.responseTxn?.responses[0]?.responseRange?.header?.revision).toBe(3);
   });
 
-  it("without an order a target sorts, but after cutting to limit + 1", async () => {
+  it("a sort target without an order sorts the whole range before the limit cuts it", async () => {
     const h = await MvccHarness.open();
     for (const [key, value] of ["a9", "b8", "c1", "d0"].map((pair) => [...pair])) h.put(key as string, value);
     const keys = async (more: object): Promise<string> => (await h.range("a", "z", more)).kvs.map((kv) => name(kv.key)).join("");
-    expect(await keys({ sortTarget: 4, limit: 1 })).toBe("b");
+    expect(await keys({ sortTarget: 4, limit: 1 })).toBe("d");
     expect(await keys({ sortTarget: 4, sortOrder: 1, limit: 1 })).toBe("d");
-    expect(await keys({ sortTarget: 4, limit: 2 })).toBe("cb");
+    expect(await keys({ sortTarget: 4, limit: 2 })).toBe("dc");
     expect(await keys({ sortTarget: 4 })).toBe("dcba");
-    // Filters make it look at everything.
     expect(await keys({ sortTarget: 4, limit: 1, minModRevision: 1 })).toBe("d");
     expect(await keys({ sortTarget: 3, sortOrder: 2, limit: 3 })).toBe("dcb");
     expect(await keys({ sortOrder: 2, limit: 3 })).toBe("dcb");

@@ -138,6 +138,13 @@ export class Generator {
   }
 
   #range(outside: boolean): Record<string, Json> {
+    const range = this.#anyRange(outside);
+    // Without a sort order, etcd applies the limit before it sorts. It skips the unknown "DOWN".
+    const isCutFirst = range.sort_target === "MOD" && "limit" in range && ["NONE", "DOWN"].includes(String(range.sort_order ?? "NONE"));
+    return isCutFirst ? { ...range, sort_order: "ASCEND" } : range;
+  }
+
+  #anyRange(outside: boolean): Record<string, Json> {
     return {
       ...this.#rangeFields(),
       ...this.#maybe(3, { limit: this.#of([1, 1, 2, 3, 5, 100, 0, -1]) }),
