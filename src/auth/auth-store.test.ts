@@ -229,7 +229,7 @@ describe("enabling authentication", () => {
     expect(["", "x", "np", "u"].map((name) => refusal(() => store.requireLogin(name)))).toEqual([
       "auth-failed",
       "auth-failed",
-      "no-password-user",
+      "auth-failed",
       "none",
     ]);
     store.disable(rows);

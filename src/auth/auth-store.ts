@@ -199,13 +199,12 @@ export class AuthStore {
 
   /**
    * Checks that the user can get a token, apart from the password. @throws auth-not-enabled,
-   * auth-failed, no-password-user
+   * auth-failed
    */
   requireLogin(username: string): void {
     if (!this.#enabled) throw rpcError("auth-not-enabled");
     const user = this.#users.get(username);
-    if (user === undefined) throw rpcError("auth-failed");
-    if (user.noPassword) throw rpcError("no-password-user");
+    if (user === undefined || user.noPassword) throw rpcError("auth-failed");
   }
 
   userHasRole(username: string, role: string): boolean {

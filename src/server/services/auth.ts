@@ -81,7 +81,7 @@ export function createAuthService(core: AuthCore, deps: AuthDependencies): AuthS
     }
   }
 
-  /** @throws auth-not-enabled, auth-failed, no-password-user */
+  /** @throws auth-not-enabled, or auth-failed, which does not reveal whether the user exists */
   async function checkLogin(name: string, password: string, signal: AbortSignal): Promise<void> {
     const { auth } = core.state;
     if (!auth.enabled) throw rpcError("auth-not-enabled");
@@ -92,7 +92,7 @@ export function createAuthService(core: AuthCore, deps: AuthDependencies): AuthS
     if (record !== undefined && !record.noPassword && fits) return;
     const reason = record === undefined ? "unknown user" : record.noPassword ? "user has no password" : "invalid password";
     core.logger.warn({ "user-name": name.slice(0, LOGGED_NAME_LENGTH_MAX), reason }, "invalid authentication was requested");
-    throw rpcError(record?.noPassword === true ? "no-password-user" : "auth-failed");
+    throw rpcError("auth-failed");
   }
 
   /** Hashes a new password for replication. @throws password-too-long, permission errors */

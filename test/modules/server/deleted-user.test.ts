@@ -41,6 +41,13 @@ async function addUser(name: string): Promise<string> {
   return (await auth.authenticate({ name, password: "pw" }, {})).token;
 }
 
+it("a failed login does not reveal a user without a password", async () => {
+  const { auth } = leader.services;
+  await auth.userAdd(api.AuthUserAddRequest.create({ name: "passwordless", options: { noPassword: true } }), ROOT);
+  for (const name of ["passwordless", "absent", "root"])
+    await expect(auth.authenticate({ name, password: "" }, {}), name).rejects.toMatchObject({ reason: "auth-failed" });
+});
+
 /** The calls that need no permission. */
 function outcomesOf(id: bigint, context: CallContext): Promise<string[]> {
   const { lease, cluster: members, maintenance, diagnostics } = leader.services;
