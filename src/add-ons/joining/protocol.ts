@@ -39,6 +39,11 @@ export function hasPeers({ dns, service }: ReplicaConfig): boolean {
   return dns !== undefined || service.peers.length > 0;
 }
 
+/** The number of replicas that the settings name. 0 for a store that only one machine uses. */
+export function expectedReplicas({ dns, service }: ReplicaConfig): number {
+  return dns?.expect ?? service.peers.length;
+}
+
 export interface JoinRequest {
   readonly name: string;
   readonly peerUrls: readonly string[];

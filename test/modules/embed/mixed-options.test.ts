@@ -1,5 +1,5 @@
 /** Processes that share a data directory but pass different options to `joinCluster`. */
-import { existsSync, readFileSync, writeFileSync } from "node:fs";
+import { existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { describe, expect, it, onTestFinished } from "vitest";
@@ -11,7 +11,7 @@ import { hostOptionsOf } from "../../../src/embed/transports/host-options.ts";
 import type { JoinConfig, Replica } from "../../../src/index.ts";
 import { ManualClock } from "../../support/manual-clock.ts";
 import { eventually } from "../../support/waiting.ts";
-import { Deployment, read } from "./deployment.ts";
+import { Deployment, LONG, read } from "./deployment.ts";
 
 interface Joined {
   readonly replica: Replica;
@@ -172,6 +172,34 @@ it("a script does not create a store in the directory of a replica that was wait
   const again = await deployment.join({ ...config, bootstrapExpect: 1 });
   expect((await script).clusterId).toBe(again.clusterId);
   await (await script).close();
+});
+
+it("a store that a script has created on a replica's new disk is not served while the cluster is down", LONG, async () => {
+  const deployment = await Deployment.create();
+  const start = (at: number): Promise<Replica> => deployment.start(at, [0, 1, 2]);
+  const replicas = await Promise.all([start(0), start(1), start(2)]);
+  await deployment.untilVoters(replicas[0], [0, 1, 2]);
+  await replicas[0].client.put("k", "kept");
+  for (const replica of replicas) await replica.close();
+  rmSync(deployment.dataDir(0), { recursive: true });
+  await (await deployment.join({})).close();
+
+  expect(await deployment.reasonToWait(0, [0, 1, 2], "has only served alone")).toEqual(expect.stringContaining("start the other replicas"));
+  const [second] = await Promise.all([start(1), start(2)]);
+  expect(await deployment.reasonToWait(0, [0, 1, 2], "another cluster")).toEqual(expect.stringContaining("another cluster"));
+  expect(await read(second, "k")).toBe("kept");
+});
+
+it("a store of one machine serves alone as its own only peer, and from then on with any list", LONG, async () => {
+  const deployment = await Deployment.create();
+  const local = await deployment.join({});
+  await local.client.put("k", "kept");
+  await local.close();
+  for (const peers of [[0], [0, 1, 2]]) {
+    const replica = await deployment.start(0, peers);
+    expect(await read(replica, "k")).toBe("kept");
+    await replica.close();
+  }
 });
 
 it("what a process publishes tells secrets apart, but does not depend on passwords in URLs", () => {

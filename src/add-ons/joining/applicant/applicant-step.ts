@@ -23,7 +23,8 @@
  *
  * A replica that was restored as a single-node cluster is a founder with data, and comes first. The
  * leader admits another one only if the cluster began with the same backup. Any other single-node
- * directory serves in a service for the first time only if no other cluster of it responds.
+ * directory serves in a service for the first time only if no other cluster of it responds. Without
+ * a backup, another replica must also have joined it (`member/join-loop.ts`).
  */
 import { type Decision, type Founder, fromMembers, type JoinResponse, mostDecisive, type Responses } from "../protocol.ts";
 import { type ReplicaRecord, SOME_CLUSTER } from "../replica-record.ts";

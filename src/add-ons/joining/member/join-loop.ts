@@ -17,7 +17,16 @@ import { isLearner } from "../../../server/member/parts.ts";
 import type { ServingMember } from "../../../server/wiring/add-ons.ts";
 import type { JoinClient } from "../join-client.ts";
 import type { Admissions } from "../leader/admissions.ts";
-import { fromMembers, hasPeers, type JoinRequest, type MemberResponse, mostDecisive, parseResponse, type Responses } from "../protocol.ts";
+import {
+  expectedReplicas,
+  fromMembers,
+  hasPeers,
+  type JoinRequest,
+  type MemberResponse,
+  mostDecisive,
+  parseResponse,
+  type Responses,
+} from "../protocol.ts";
 import type { MemberRecovery, Recovery } from "../recovery.contract.ts";
 import type { ReplicaFile } from "../replica-record.ts";
 import { memberStep, rivalsIn } from "./member-step.ts";
@@ -42,6 +51,9 @@ const POLL_MAX_MS = 500;
 /** In election timeouts: how long a closing member waits for a leader, if a quorum is connected. */
 const ELECTIONS_MAX = 4;
 const TAKE_OVER_EVERY_MS = 30_000;
+const SERVED_ALONE =
+  "this store has only served alone, and no other replica has joined it; start the other replicas. " +
+  "If their cluster has the right data, empty this data directory. To serve alone, list only this replica in peers, or set bootstrapExpect: 1";
 
 export class JoinLoop {
   /** Set once the member is closing. */
@@ -238,10 +250,27 @@ export class JoinLoop {
     return 2 * state.confState.voters.filter((id) => peers.isConnected(id)).length > state.confState.voters.length;
   }
 
+  /**
+   * A script may have created this store on a replica's new disk, and silence does not show that the
+   * service has no cluster. With a backup, the cluster record decides that.
+   *
+   * Invariant: a store that no replica with peers has founded, recovered or served does not serve a
+   * service of several replicas before one of them has joined it.
+   */
+  get #mayBeStray(): boolean {
+    const [replica, record] = [this.client.replica, this.#options.file?.record];
+    if (replica === undefined || record === undefined || this.#member.config.backupUrl !== undefined) return false;
+    return record.clusters.length === 0 && record.founding === undefined && expectedReplicas(replica) > 1;
+  }
+
   async #mayResume(isConfirmed: boolean, wasLearner: boolean): Promise<boolean> {
     const member = this.#member;
     // The only member needs no peer to serve, so it first looks for another cluster of its service.
-    if (!isConfirmed && member.state.membership.size === 1) return rivalsIn(await this.#round()) === undefined;
+    if (!isConfirmed && member.state.membership.size === 1) {
+      const hasRivals = rivalsIn(await this.#round()) !== undefined;
+      this.#unsettled = !hasRivals && this.#mayBeStray ? SERVED_ALONE : undefined;
+      return !hasRivals && this.#unsettled === undefined;
+    }
     if (!(wasLearner || isLearner(member)) || member.config.standby === true) return true;
     const response = await this.#requestFromLeader();
     this.#unsettled = response?.outcome === "wait" ? response.reason : undefined;

@@ -1,7 +1,7 @@
 /** Recognizes a cluster of replicas that has shrunk to one voter. */
 
 import type { Membership } from "../../../server/state/membership.ts";
-import type { ReplicaConfig } from "../protocol.ts";
+import { expectedReplicas, type ReplicaConfig } from "../protocol.ts";
 
 /** An entry in the errors of Status. `doctor` recognizes its beginning. */
 const SINGLE_VOTER = "holdfast: the cluster has shrunk to one voter, and tolerates no failure";
@@ -12,7 +12,7 @@ const SINGLE_VOTER = "holdfast: the cluster has shrunk to one voter, and tolerat
  */
 export function singleVoterError(replica: ReplicaConfig, membership: Membership): string | undefined {
   if (membership.voters().length !== 1) return undefined;
-  const expected = replica.dns?.expect ?? replica.service.peers.length;
+  const expected = expectedReplicas(replica);
   const hasShrunk = membership.list().some(({ id }) => membership.isDemoted(id)) || (expected > 1 && membership.removedIds().length > 0);
   return hasShrunk ? SINGLE_VOTER : undefined;
 }
