@@ -53,7 +53,8 @@ const ELECTIONS_MAX = 4;
 const TAKE_OVER_EVERY_MS = 30_000;
 const SERVED_ALONE =
   "this store has only served alone, and no other replica has joined it; start the other replicas. " +
-  "If their cluster has the right data, empty this data directory. To serve alone, list only this replica in peers, or set bootstrapExpect: 1";
+  "If their cluster has the right data, empty this data directory. " +
+  "To serve alone, list only this replica in peers, or set bootstrapExpect: 1";
 
 export class JoinLoop {
   /** Set once the member is closing. */
@@ -251,8 +252,8 @@ export class JoinLoop {
   }
 
   /**
-   * A script may have created this store on a replica's new disk, and silence does not show that the
-   * service has no cluster. With a backup, the cluster record decides that.
+   * A script may have created this store on a replica's new disk, and silence does not show that
+   * the service has no cluster. With a backup, the cluster record decides that.
    *
    * Invariant: a store that no replica with peers has founded, recovered or served does not serve a
    * service of several replicas before one of them has joined it.
