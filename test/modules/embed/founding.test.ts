@@ -112,11 +112,11 @@ it("replicas that are restored from different backups wait", LONG, async () => {
   await expect(deployment.reasonToWait(0, [0, 1], "backups")).resolves.toContain("restored from different backups");
 });
 
-it("when two single-machine stores become peers, the second does not serve", LONG, async () => {
+it("when two single-machine stores become peers, neither serves", LONG, async () => {
   const deployment = await Deployment.create();
   for (const at of [0, 1]) await (await deployment.join({ dataDir: deployment.dataDir(at) })).close();
-  const first = await deployment.start(0, [0, 1]);
-  await expect(deployment.reasonToWait(1, [0, 1], "another cluster")).resolves.toContain(first.clusterId);
+  await using _first = await deployment.waiting(0, [0, 1], "has only served alone");
+  await expect(deployment.reasonToWait(1, [0, 1], "another cluster")).resolves.toContain(deployment.address(0));
 });
 
 it("a replica joins an operator's cluster that its list names", LONG, async () => {
