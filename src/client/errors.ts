@@ -213,6 +213,9 @@ export function mayHaveHappened(error: unknown): boolean {
   if (error.reason === "unavailable") return (error as UnavailableError).requestSent;
   // This error is also returned if the quota was exceeded while the write was being applied.
   if (error.reason === "no-space") return true;
+  // A member applies a write even if the response is too large. The error's reason depends on the
+  // transport, but its text does not.
+  if (error.message.startsWith("grpc: trying to send message larger than max")) return true;
   if (error.reason === "corrupt-cluster") return false;
   return UNCERTAIN_CODES.has(error.grpcCode);
 }

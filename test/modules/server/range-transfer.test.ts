@@ -13,7 +13,7 @@ import { Flow } from "../../../src/base/scheduler/flow.ts";
 import { Scheduler } from "../../../src/base/scheduler/scheduler.ts";
 import { nextTurn } from "../../../src/base/system/next-turn.ts";
 import { grpc } from "../../../src/client/grpc/index.ts";
-import { createClient } from "../../../src/client/index.ts";
+import { createClient, mayHaveHappened, op } from "../../../src/client/index.ts";
 import { type EtcdServer, startEtcd } from "../../../src/embed/start-etcd.ts";
 import { diagnose } from "../../../src/observability/doctor/index.ts";
 import type { CallContext } from "../../../src/server/index.ts";
@@ -188,6 +188,21 @@ describe.each([0, 1])("with %i client threads", { timeout: 120_000 }, (threads) 
     expect(warnings.at(-1)).toMatch(/^a response is too large to send.*"client":"127.0.0.1","key":"item\/"/);
     const report = JSON.parse((await member.services.diagnostics.report({}, {})).json) as ClusterReport;
     expect(diagnose(report).findings.map(({ check }) => check)).toContain("response-size");
+  });
+
+  test("a write whose response is too large has happened, and its error does not deny that", async () => {
+    const endpoints = member.clientUrls;
+    const remote = [createClient({ endpoints }), createClient({ endpoints, transport: grpc() })];
+    for (const client of remote) onTestFinished(() => client.close());
+    for (const [n, client] of [member.client, ...remote].entries()) {
+      const write = client
+        .txn()
+        .do(op.put("written", `${n}`), op.range("item/", { prefix: true }))
+        .commit();
+      const error = await write.catch((error: unknown) => error);
+      expect([String(error), mayHaveHappened(error)]).toEqual([expect.stringContaining("larger than max"), true]);
+      expect((await client.get("written"))?.value).toBe(`${n}`);
+    }
   });
 });
 
