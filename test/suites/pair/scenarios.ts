@@ -7,6 +7,7 @@ import { join } from "node:path";
 import { isMutation, now } from "../../chaos/history.ts";
 import { Load } from "../../chaos/verify.ts";
 import { Workload } from "../../chaos/workload.ts";
+import { ROOT } from "../../support/built.ts";
 import { Program } from "../../support/program.ts";
 import { sleep } from "../../support/waiting.ts";
 import { until } from "../examples/disasters/deployment.ts";
@@ -130,6 +131,12 @@ async function onBusyMachine(pair: Pair): Promise<void> {
   await judge(pair, load);
 }
 
+async function doctorOf({ endpoint }: Host): Promise<string> {
+  const doctor = new Program([process.execPath, join(ROOT, "dist/cli/etcdctl.js"), "--endpoints", endpoint.url, "doctor"]);
+  await doctor.ended;
+  return doctor.stdout.replaceAll(/\s+/g, " ");
+}
+
 /** A rollback after a takeover, a loss that the previous release must wait out, and the upgrade. */
 async function besideRelease(pair: Pair, released: string): Promise<void> {
   const [first, second] = pair.list;
@@ -156,6 +163,8 @@ async function besideRelease(pair: Pair, released: string): Promise<void> {
     assert(await host.process?.stop());
     pair.start(host, checkout);
     await untilWritten(load.workload, host);
+    // The leader then runs the previous release.
+    if (host === first) await until("doctor names the release", async () => /runs this release/.test(await doctorOf(first)));
   }
   await pair.untilProtected();
   await inject(pair, load.workload, losses(1));

@@ -146,11 +146,11 @@ export class Takeover {
     if (!peers.isConnected(peer)) return `${name} is unreachable`;
     if (!this.#view.hasLeader) return "it has no leader";
     if (state.confState.voters.length < 2) return "only one replica votes";
-    if (state.inSync?.complete?.length !== 2) return "a replica has only just got its vote";
     if (isOverdue) return problem ?? "the heartbeat is overdue";
     const pair = lease.beat?.pair;
     if (pair?.members.includes(hexId(peer)) !== true)
       return `${name} has not confirmed that it runs this release with failover, a lasting disk and the same cluster record`;
+    if (state.inSync?.complete?.length !== 2) return "a replica has only just got its vote";
     return pair.claimant === undefined ? undefined : "a takeover is in progress";
   }
 }
