@@ -2394,10 +2394,8 @@ export interface ConcurrencyExports {
     readonly prototype: unknown;
     new ({ collection, index, duplicates }: { collection: string; index: string; duplicates: readonly Duplicate[] }): DuplicateErrorMembers;
   };
-  readonly IndexMismatchError: {
-    readonly prototype: unknown;
-    new ({ collection, index, ids }: { collection: string; index: string; ids: readonly KeyParts[] }): IndexMismatchErrorMembers;
-  };
+  // The manual does not show its constructor.
+  readonly IndexMismatchError: { readonly prototype: unknown };
   readonly IndexNotReadyError: {
     readonly prototype: unknown;
     new (
