@@ -1,6 +1,6 @@
 /** A release's files from git, with the build under test in place of the release's own code. */
 import { execFileSync, spawnSync } from "node:child_process";
-import { appendFileSync, cpSync, globSync, readFileSync, writeFileSync } from "node:fs";
+import { appendFileSync, cpSync, readFileSync, writeFileSync } from "node:fs";
 import { join, posix } from "node:path";
 import { ROOT } from "../../support/built.ts";
 import type { Release } from "../releases.ts";
@@ -15,8 +15,8 @@ const SHARED = {
   "src/api/rpc-errors.ts": "dist/api/rpc-errors.js",
   "src/base/errors.ts": "dist/base/errors.js",
   "src/client/client.ts": "dist/client/client.js",
-  "src/client/jobs/line-heads.ts": "dist/client/jobs/line-heads.js",
-  "src/client/transports/in-process.ts": "dist/client/transports/in-process.js",
+  "src/client/concurrency/jobs/line-heads.ts": "dist/client/jobs/line-heads.js",
+  "src/client/in-process.ts": "dist/client/transports/in-process.js",
 };
 
 export function isInClone(release: Release): boolean {
@@ -32,15 +32,6 @@ function manifestOf(checkout: string): Manifest {
   return JSON.parse(readFileSync(join(checkout, "package.json"), "utf8"));
 }
 
-/** The release's tests run with today's test tools: fast-check has no default export, and tsx is gone. */
-function adaptToTools(directory: string): void {
-  for (const file of globSync(`${directory}/{test,scripts}/**/*.{ts,mjs}`)) {
-    const text = readFileSync(file, "utf8");
-    const adapted = text.replace("import fc from", "import * as fc from").replace(/"--import(", "|=)tsx", /g, "");
-    if (adapted !== text) writeFileSync(file, adapted);
-  }
-}
-
 /** A helper passes an internal option to `startEtcd`, which is the public function here. */
 function dropInternalOption(directory: string): void {
   const file = join(directory, "test/modules/continuous-backup/support.ts");
@@ -50,7 +41,6 @@ function dropInternalOption(directory: string): void {
 /** Fills the empty `directory`. Returns the source files that now lead to a public interface. */
 export function checkOut(release: Release, build: string, directory: string): string[] {
   execFileSync("tar", ["-x", "-C", directory], { input: execFileSync("git", ["archive", release], { cwd: ROOT, maxBuffer: 2 ** 28 }) });
-  adaptToTools(directory);
   dropInternalOption(directory);
   const { exports, bin } = manifestOf(build);
   // Many tests import `startEtcd` from the file that defines it.

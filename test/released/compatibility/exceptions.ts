@@ -17,44 +17,36 @@ export const EXCEPTIONS: readonly Exception[] = [
     reason: "The changelog lists it: an index has paths instead of a function.",
     failures: [
       "modules/client/collection.test.ts: has a function, but needs the paths",
-      "modules/client/collection.test.ts:242",
-      "suites/examples/flags.test.ts:48",
+      "modules/client/collection.test.ts:238",
+      "modules/client/collection-calls.test.ts: has a function, but needs the paths",
+      "modules/client/collection-deploys.test.ts: has a function, but needs the paths",
+      "modules/client/collection-rules.test.ts: has a function, but needs the paths",
+      "modules/client/schemas.test.ts: has a function, but needs the paths",
       "docs/guide.test.ts: is not assignable to type 'PartsOf<",
       "docs/guide.test.ts: has a function, but needs the paths",
       // The example that fails leaves its member running.
-      "docs/guide.test.ts:213",
+      "docs/guide.test.ts:207",
     ],
   },
   {
-    reason: "The changelog lists it: `delete` accepts a key that ends in a slash, unless keys are stored below it.",
-    failures: ["modules/client/app-data.test.ts:226"],
-  },
-  {
-    reason: "The changelog lists it: `msgpack()` rejects an instance with `toJSON`, which it would change.",
-    failures: ["modules/client/codecs.test.ts: a URL would be read as String"],
-  },
-  {
-    reason: "The changelog lists it: `count` and `keys` always need a selection.",
+    reason: "The changelog lists it: a schema must accept its own output unchanged.",
     failures: [
-      "modules/client/counterparts.test.ts: keys would select only the key",
-      "modules/client/ttl-leases.test.ts: count would select only the key",
-      "packaging/nest.test.ts: count would select only the key",
+      "modules/client/schemas.test.ts: a schema must accept its own output unchanged",
+      "modules/client/schemas.test.ts:128",
+      "modules/client/schemas.test.ts:139",
     ],
   },
   {
-    reason: "The changelog lists it: `limit set` warns if no member compacts, and `doctor` shows a limit that rejects writes as full.",
-    failures: ["modules/cli/ctl/limits.test.ts:55", "modules/cli/ctl/limits.test.ts:151"],
-  },
-  {
-    reason: "The test plants a mutant in the release's sources, which the build replaces.",
+    reason: "The changelog lists it: a write after a read stores only the changed fields.",
     failures: [
-      "suites/recipes/keyed-jobs.test.ts: it uses none of the files with the fault",
-      "suites/recipes/keyed-jobs.test.ts: cannot be planted",
-      "suites/recipes/ordered-jobs.test.ts: it uses none of the files with the fault",
+      "modules/client/schemas.test.ts: the write replaces an item of a list",
+      "modules/client/schemas.test.ts: set a renamed field's old name to undefined",
+      "modules/client/schemas.test.ts:67",
+      "modules/client/schemas.test.ts:111",
     ],
   },
   {
-    reason: "Node's own types have changed: `process.disconnect` is optional.",
-    failures: ["suites/examples/examples.test.ts: examples/registry.ts(36,9): error TS2722"],
+    reason: "The changelog lists it: `backupRestore` is gone.",
+    failures: ["docs/tutorial.test.ts: backupRestore no longer exists"],
   },
 ];
