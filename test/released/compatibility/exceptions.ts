@@ -46,6 +46,10 @@ export const EXCEPTIONS: readonly Exception[] = [
     ],
   },
   {
+    reason: "The changelog lists it: an `stm` function that writes one of its keys through the client fails.",
+    failures: ["modules/client/recipes.test.ts:244"],
+  },
+  {
     reason: "The changelog lists it: `backupRestore` is gone.",
     failures: ["docs/tutorial.test.ts: backupRestore no longer exists"],
   },
