@@ -38,10 +38,17 @@ function dropInternalOption(directory: string): void {
   writeFileSync(file, readFileSync(file, "utf8").replace(/onWaiting: .*/, ""));
 }
 
+/** The changelog's step for tests. Without it, each new cluster would wait for `init` until its test times out. */
+function allowEmptyStarts(directory: string): void {
+  const file = join(directory, "test/modules/embed/deployment.ts");
+  writeFileSync(file, readFileSync(file, "utf8").replace("{ peers: peers.map(", "{ bootstrap: true, peers: peers.map("));
+}
+
 /** Fills the empty `directory`. Returns the source files that now lead to a public interface. */
 export function checkOut(release: Release, build: string, directory: string): string[] {
   execFileSync("tar", ["-x", "-C", directory], { input: execFileSync("git", ["archive", release], { cwd: ROOT, maxBuffer: 2 ** 28 }) });
   dropInternalOption(directory);
+  allowEmptyStarts(directory);
   const { exports, bin } = manifestOf(build);
   // Many tests import `startEtcd` from the file that defines it.
   const entries: Record<string, string> = { "src/embed/start-etcd.ts": "dist/index.js" };
