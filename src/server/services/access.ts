@@ -9,6 +9,7 @@ import { rpcError } from "../../api/rpc-errors.ts";
 import { type AuthStore, type Identity, type Permissions, requireDeleteRange, type TokenProvider } from "../../auth/index.ts";
 import { type AnySignal, signalOf } from "../../base/async/abort-listeners.ts";
 import type { Revision } from "../../base/ids.ts";
+import type { Logger } from "../../base/logger.ts";
 import type { CallContext } from "../calls/services.contract.ts";
 import { Subscriptions } from "./subscriptions.ts";
 
@@ -20,11 +21,15 @@ export interface AccessOptions {
   readonly clientCertAuth: boolean;
   awaitCurrentState(context: CallContext): Promise<void>;
   readonly defer: (fn: () => void) => void;
+  readonly logger: Logger;
 }
+
+const LOGGED_NAMES_MAX = 100;
 
 export class Access {
   readonly subscriptions: Subscriptions;
   readonly #options: AccessOptions;
+  readonly #loggedNames = new Set<string>();
 
   constructor(options: AccessOptions) {
     this.#options = options;
@@ -114,7 +119,17 @@ export class Access {
     await this.#options.awaitCurrentState(context);
     const current = await this.requireCredentials(context);
     if (current === undefined || this.#options.auth().hasUser(current.username)) return current;
-    throw rpcError(context.token === undefined ? "user-empty" : "invalid-auth-token");
+    if (context.token !== undefined) throw rpcError("invalid-auth-token");
+    this.#logUnknownName(current.username);
+    throw rpcError("user-empty");
+  }
+
+  /** The client receives etcd's error, which does not name the cause. */
+  #logUnknownName(name: string): void {
+    if (this.#loggedNames.has(name) || this.#loggedNames.size >= LOGGED_NAMES_MAX) return;
+    this.#loggedNames.add(name);
+    const message = "rejected a client certificate whose name is no user; to allow it, run: holdfastctl user add NAME --no-password";
+    this.#options.logger.warn({ "user-name": name }, message);
   }
 
   /**

@@ -45,6 +45,7 @@ export function createRequests(member: Earlier, assembled: Assembled): Requests 
     clientCertAuth: config.clientCertAuth,
     awaitCurrentState: (context) => awaitCurrentState(core, context),
     defer: deps.defer,
+    logger: deps.logger,
   });
   const writes = new Writes({
     config,

@@ -5,6 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, it, onTestFinished } from "vitest";
 import * as api from "../../../src/api/index.ts";
+import { type Logger, silentLogger } from "../../../src/base/logger.ts";
 import type { EtcdServer } from "../../../src/embed/start-etcd.ts";
 import type { CallContext } from "../../../src/server/calls/services.contract.ts";
 import { DEFAULT_TIMEOUTS, startCluster, type TestCluster, text } from "../../support/cluster.ts";
@@ -12,6 +13,8 @@ import { holdApply } from "../../support/held-apply.ts";
 
 const ROOT: CallContext = { commonName: "root" };
 const directory = mkdtempSync(join(tmpdir(), "holdfast-deleted-user-"));
+const warnings: string[] = [];
+const logger: Logger = { ...silentLogger, warn: (...parts) => warnings.push(JSON.stringify(parts)), child: () => logger };
 let cluster: TestCluster;
 let leader: EtcdServer;
 
@@ -19,7 +22,7 @@ beforeAll(async () => {
   const key = join(directory, "jwt.key");
   writeFileSync(key, randomBytes(32).toString("hex"));
   const authToken = `jwt,priv-key=${key},sign-method=HS256`;
-  cluster = await startCluster(["a", "b"], { ...DEFAULT_TIMEOUTS, bcryptCost: 4, clientCertAuth: true, authToken });
+  cluster = await startCluster(["a", "b"], { ...DEFAULT_TIMEOUTS, bcryptCost: 4, clientCertAuth: true, authToken, logger });
   leader = await cluster.leader();
   await leader.client.auth.addUser("root", "pw");
   await leader.client.auth.grantRole("root", "root");
@@ -81,6 +84,11 @@ it.each([
   expect(new Set(await outcomesOf(id, context))).toEqual(new Set(["ok"]));
   await leader.services.auth.userDelete({ name }, ROOT);
   expect(new Set(await outcomesOf(id, context))).toEqual(new Set([reason]));
+});
+
+it("logs once how to allow a certificate that names no user", async () => {
+  await outcomesOf(1n, { commonName: "monitor" });
+  expect(warnings.filter((line) => line.includes("monitor"))).toEqual([expect.stringContaining("user add NAME --no-password")]);
 });
 
 it("lets a certificate that names no user log in, use its token and check the health", async () => {
