@@ -4,7 +4,17 @@
  * described in client/jobs/layout.ts.
  */
 import { TextMap } from "../base/collections/text-map.ts";
-import { asLine, FOLDERS, folderNamed, isReady, type JobFolder, placeAt, QUEUE_KEYS, sortableTime } from "./job-folders.ts";
+import {
+  asLine,
+  FOLDERS,
+  folderNamed,
+  isReady,
+  type JobFolder,
+  placeAt,
+  QUEUE_KEYS,
+  REVISION_DIGITS,
+  sortableTime,
+} from "./job-folders.ts";
 
 export const LEFT_OUT = {
   ownership: "a lock, an election or a worker",
@@ -71,6 +81,36 @@ export function restoredKey(key: string, modRevision: number): string {
   return pathIn(folder.kind === "keyed" ? FOLDERS.waiting : FOLDERS.waitingOrdered) + front;
 }
 
+export interface RestoredRow {
+  readonly key: string;
+  readonly value: string;
+}
+
+/**
+ * An ordered job's place begins with the revision that added it, so new jobs would overtake those from
+ * a cluster with higher revisions. They get the revisions after `present`, in their order. The restore
+ * passes those, because it writes each row in a revision of its own.
+ */
+export function withPlacesAfter(present: number, rows: readonly RestoredRow[]): RestoredRow[] {
+  const places = rows.map(placeIn);
+  const revisionOf = (place: string | undefined): number => Number(place?.slice(0, REVISION_DIGITS));
+  const future = [...new Set(places.map(revisionOf))].filter((revision) => revision > present).sort((a, b) => a - b);
+  const lowered = new Map(future.map((revision, rank) => [revision, present + rank + 1]));
+  return rows.map((row, at) => {
+    const place = places[at] ?? "";
+    const revision = lowered.get(revisionOf(place));
+    if (revision === undefined) return row;
+    const next = placeAt(revision, place.slice(REVISION_DIGITS + 1));
+    return { key: row.key.replace(`/${place}/`, `/${next}/`), value: row.value.replace(`"place":"${place}"`, `"place":"${next}"`) };
+  });
+}
+
+function placeIn({ key, value }: RestoredRow): string | undefined {
+  const job = jobKeyOf(key);
+  const place = job?.folder === FOLDERS.deadOrdered ? fieldIn(value, "place") : job?.segments.place;
+  return typeof place === "string" && place[REVISION_DIGITS] === "-" ? place : undefined;
+}
+
 /** The keys with which a restored job blocks its line. Write them in the job's own transaction. */
 export interface LineBlock {
   /** Create it with the value `id`, unless it exists. */
@@ -83,15 +123,15 @@ export interface LineBlock {
 /** Defined for a dead ordered job, which blocks its line again when it is restored. */
 export function blockOf(key: string, value: string): LineBlock | undefined {
   const job = jobKeyOf(key);
-  const line = job?.folder === FOLDERS.deadOrdered ? lineIn(value) : undefined;
+  const line = job?.folder === FOLDERS.deadOrdered ? asLine(fieldIn(value, "line")) : undefined;
   if (job === undefined || line === undefined) return undefined;
   const taken = job.queue + QUEUE_KEYS.taken + line;
   return { taken, id: job.id, otherwise: [`${taken}/`, `${taken}/${job.id}`] };
 }
 
-function lineIn(deadRecord: string): string | undefined {
+function fieldIn(deadRecord: string, name: "line" | "place"): unknown {
   try {
-    return asLine(JSON.parse(deadRecord).line);
+    return JSON.parse(deadRecord)[name];
   } catch {
     return undefined; // Another program wrote the value.
   }

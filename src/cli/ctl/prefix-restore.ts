@@ -11,7 +11,17 @@ import { bytesOfKey, concatBytes, copyBytes, equalBytes, type KeyString, keyStri
 import { EtcdError } from "../../base/errors.ts";
 import { msgpack } from "../../client/msgpack.ts";
 import { isIndexKey, type Keys, type KeyWrite, planOf, type ReadKeys, Rejection, rootsOf } from "../../layouts/collection-plan.ts";
-import { blockOf, type JobFates, jobKeyOf, type LeftOut, ownedAs, restoredKey, scopeOf } from "../../layouts/undo-rule.ts";
+import {
+  blockOf,
+  type JobFates,
+  jobKeyOf,
+  type LeftOut,
+  ownedAs,
+  type RestoredRow,
+  restoredKey,
+  scopeOf,
+  withPlacesAfter,
+} from "../../layouts/undo-rule.ts";
 import { ExitError } from "../cobra/command.ts";
 import type { Client } from "./client.ts";
 import { Status } from "./context.ts";
@@ -61,7 +71,7 @@ export class PrefixRestore {
 
   /** Fails before the long download if the cluster cannot be read. */
   async checkAccess(): Promise<void> {
-    await this.#client.call(api.KvService.range, api.RangeRequest.create({ ...this.#range, limit: 1, keysOnly: true }), this.#options);
+    await this.#revision();
   }
 
   /** The differences are in key order. */
@@ -90,7 +100,8 @@ export class PrefixRestore {
     return { differences: differences.sort((a, b) => Buffer.compare(a.key, b.key)), equal };
   }
 
-  async apply(differences: readonly Difference[], { ttlOf }: ArchivedPrefix, onDone: (count: number) => void): Promise<Unwritten[]> {
+  async apply(chosen: readonly Difference[], { ttlOf }: ArchivedPrefix, onDone: (count: number) => void): Promise<Unwritten[]> {
+    const differences = withJobsInOrder(chosen, await this.#revision());
     const unwritten = new Map<Difference, Rejection | undefined>();
     const grants = new Map<bigint, Promise<bigint>>();
     const write = async (difference: Difference): Promise<void> => {
@@ -125,6 +136,11 @@ export class PrefixRestore {
     return differences.filter((one) => unwritten.has(one)).map((difference) => ({ difference, rejection: unwritten.get(difference) }));
   }
 
+  async #revision(): Promise<number> {
+    const request = api.RangeRequest.create({ ...this.#range, limit: 1, keysOnly: true });
+    return (await this.#client.call(api.KvService.range, request, this.#options)).header?.revision ?? 0;
+  }
+
   #matches(key: Uint8Array): boolean {
     return keyStringOf(key).startsWith(this.#prefix) && this.#match.test(utf8Text(key));
   }
@@ -145,8 +161,7 @@ export class PrefixRestore {
    * history since the point is compacted, or takes longer than the timeout to read.
    */
   async #readDeletions({ revision, onDeleted }: ArchivedPrefix): Promise<boolean> {
-    const request = api.RangeRequest.create({ ...this.#range, limit: 1, keysOnly: true });
-    const present = (await this.#client.call(api.KvService.range, request, this.#options)).header?.revision ?? 0;
+    const present = await this.#revision();
     const watch = this.#client.watch(this.#range, {
       startRevision: present > revision ? revision + 1 : 1,
       filters: [api.FilterType.NOPUT],
@@ -234,6 +249,22 @@ export class PrefixRestore {
       throw error;
     }
   };
+}
+
+function withJobsInOrder(differences: readonly Difference[], present: number): Difference[] {
+  const jobs = differences.flatMap((one) => {
+    const [key, { archived }] = [keyStringOf(one.key), one];
+    const isOrdered = archived !== undefined && one.modRevision === 0 && jobKeyOf(key)?.folder?.kind === "ordered";
+    return isOrdered ? { one, archived, key, value: keyStringOf(archived.value) } : [];
+  });
+  const rows = withPlacesAfter(present, jobs);
+  const moved = new Map(
+    jobs.map(({ one, archived }, at) => {
+      const { key, value } = rows[at] as RestoredRow;
+      return [one, { ...one, key: bytes(key), archived: { ...archived, value: bytes(value) } }];
+    }),
+  );
+  return differences.map((one) => moved.get(one) ?? one);
 }
 
 function whyLeftOut(name: string, { value, lease }: Pick<api.KeyValue, "value" | "lease">, jobs: JobFates): LeftOut | undefined {

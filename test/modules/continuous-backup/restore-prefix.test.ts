@@ -202,6 +202,31 @@ describe("restore-prefix of jobs whose end the backup lacks", () => {
     const revision = await saveJobs(site);
     expect(await restoredJobs(site, await site.start("other", UNSAVED), revision)).toEqual(["finished", "waiting"]);
   });
+
+  it("keeps ordered jobs before the later ones of a cluster with lower revisions", async () => {
+    await using site = new Site();
+    const add = ({ client }: EtcdServer, id: string) => new WorkQueue(client, "q").add(id, { id, key: "k", ordered: true });
+    const source = await site.start("data");
+    for (let at = 0; at < 100; at += 1) await put(source, "other", "");
+    for (const id of ["dead", "sorted"]) await add(source, id);
+    const failing = new WorkQueue(source.client, "q", { onError: () => undefined });
+    const worker = failing.work(() => Promise.reject(new NonRetryableError("no")));
+    await eventually("the first job is dead", async () => (await failing.get("dead"))?.state === "dead");
+    await worker.close();
+    await add(source, "unsorted");
+    await archived(source);
+    const { revision } = source.server.store;
+    await source.close();
+
+    const target = await site.start("other", UNSAVED);
+    await restoredJobs(site, target, revision);
+    await add(target, "new");
+    const [queue, ran] = [new WorkQueue(target.client, "q"), [] as string[]];
+    await queue.retry("dead");
+    await using _worker = queue.work(({ value }) => void ran.push(value));
+    await eventually("all have run", () => ran.length === 4);
+    expect(ran).toEqual(["dead", "sorted", "unsorted", "new"]);
+  });
 });
 
 it.each(["app/", "app/users/records/"])("restore-prefix %s keeps a collection's indexes right", async (prefix) => {
