@@ -36,7 +36,7 @@ export const JOB_MUTANTS: readonly Mutant[] = [
   {
     name: "restored-job-frees-ordered-line",
     breaks: "later ordered jobs wait for a restored dead one",
-    edits: [{ file: "src/layouts/undo-rule.ts", from: "job?.folder === FOLDERS.deadOrdered", to: "false" }],
+    edits: [{ file: "src/layouts/undo-rule.ts", from: "line = job?.folder === FOLDERS.deadOrdered", to: "line = false" }],
   },
   {
     name: "aborted-job-returns",
