@@ -49,7 +49,8 @@ export async function* streamRange(
   for (;;) {
     const limit = Math.min(keysLimit, remaining);
     const part = { ...request, key, revision, limit };
-    const isSorted = request.sortTarget !== api.SortTarget.KEY && limit < remaining && !request.countOnly;
+    const isOnlyChunk = first === undefined && limit === remaining;
+    const isSorted = request.sortTarget !== api.SortTarget.KEY && !isOnlyChunk && !request.countOnly;
     const { response, length, nextKey } = await timed(core, () =>
       isSorted ? readSortedChunk(responses, part, context) : readChunk(responses, part, context, forecast),
     );

@@ -51,7 +51,7 @@ describe.each(["KEY", "VERSION", "CREATE", "MOD", "VALUE"] as const)("RangeStrea
   test("stops at the limit and counts the whole range", async () => {
     const chunks = await chunksOf({ ...all, limit: 25 });
     const keys = chunks.flatMap(keysOf);
-    expect([keys.length, new Set(keys).size]).toEqual([25, 25]);
+    expect(keys.toSorted()).toEqual(keysOf(await kv.range({ ...all, sortTarget: api.SortTarget.KEY, limit: 25 }, {})));
     expect(chunks.at(-1)).toMatchObject({ count: KEYS, more: true });
   });
 
