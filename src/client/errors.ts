@@ -215,7 +215,7 @@ export function mayHaveHappened(error: unknown): boolean {
   if (error.reason === "no-space") return true;
   // A member applies a write even if the response is too large. The error's reason depends on the
   // transport, but its text does not.
-  if (error.message.startsWith("grpc: trying to send message larger than max")) return true;
+  if (error.message.startsWith("grpc: trying to send message larger than max") || "isResponse" in error) return true;
   if (error.reason === "corrupt-cluster") return false;
   return UNCERTAIN_CODES.has(error.grpcCode);
 }

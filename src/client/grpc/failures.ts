@@ -38,7 +38,8 @@ export function errorOfFailure(endpoint: string, failure: Failure): EtcdError {
     }
     case "too-large": {
       const text = `grpc: received message larger than max (${failure.bytes} vs. ${failure.bytesMax})`;
-      return new EtcdError("message-too-large", GrpcCode.ResourceExhausted, text);
+      // A member rejects a large request with the same text.
+      return Object.assign(new EtcdError("message-too-large", GrpcCode.ResourceExhausted, text), { isResponse: true });
     }
     case "compressed":
       return new BadAnswerError("received a compressed message although compression was not negotiated");

@@ -203,6 +203,11 @@ describe.each([0, 1])("with %i client threads", { timeout: 120_000 }, (threads) 
       expect([String(error), mayHaveHappened(error)]).toEqual([expect.stringContaining("larger than max"), true]);
       expect((await client.get("written"))?.value).toBe(`${n}`);
     }
+    await using small = createClient({ endpoints, transport: grpc({ messageBytesMax: 1000 }) });
+    await small.put("written", "x".repeat(2000));
+    const error = await small.delete("written", { previous: true }).catch((error: unknown) => error);
+    expect([String(error), mayHaveHappened(error)]).toEqual([expect.stringContaining("larger than max"), true]);
+    expect(await small.get("written")).toBeUndefined();
   });
 });
 
