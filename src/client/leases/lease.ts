@@ -406,8 +406,8 @@ export class LeaseClient<K> {
       const [kv] = (await this.#caller.unary(api.KvService.range, api.RangeRequest.create({ key, keysOnly: true }), options, "read")).kvs;
       revision ??= kv?.modRevision;
       if (kv === undefined || kv.modRevision === revision) continue;
-      const problem = `lease ${id.toString(16)} was not revoked, because ${keys.length} keys of several puts with ttlSeconds share it`;
-      throw new InvalidUseError(`${problem}; delete the key instead, or attach it to a lease from leases.grant`);
+      const problem = `lease ${id.toString(16)} was not revoked, because ${keys.length} keys of several writes share this lease of ttlSeconds`;
+      throw new InvalidUseError(`${problem}; delete the key or record instead, or attach it to a lease from leases.grant`);
     }
   }
 
