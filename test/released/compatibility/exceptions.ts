@@ -21,6 +21,7 @@ export const EXCEPTIONS: readonly Exception[] = [
       "modules/client/collection-calls.test.ts: has a function, but needs the paths",
       "modules/client/collection-deploys.test.ts: has a function, but needs the paths",
       "modules/client/collection-rules.test.ts: has a function, but needs the paths",
+      "modules/client/fairness.test.ts: has a function, but needs the paths",
       "modules/client/schemas.test.ts: has a function, but needs the paths",
       "docs/guide.test.ts: is not assignable to type 'PartsOf<",
       "docs/guide.test.ts: has a function, but needs the paths",
@@ -51,6 +52,19 @@ export const EXCEPTIONS: readonly Exception[] = [
   },
   {
     reason: "The changelog lists it: `backupRestore` is gone.",
-    failures: ["docs/tutorial.test.ts: backupRestore no longer exists"],
+    failures: [
+      "docs/tutorial.test.ts: backupRestore no longer exists",
+      "docs/readme.test.ts: backupRestore no longer exists",
+      // The same program never listens.
+      "docs/readme.test.ts:117",
+    ],
+  },
+  {
+    reason: "The changelog lists it: `ephemeral` replaces `shrinkOnClose`, and replicas with lasting disks keep their votes.",
+    failures: ["modules/embed/join-cluster.test.ts: shrinkOnClose no longer exists", "modules/embed/join-cluster.test.ts:103"],
+  },
+  {
+    reason: "The changelog lists it: only workers of 0.10.0 run beside this release, so it reports no older ones.",
+    failures: ["modules/client/job-worker-level.test.ts:25", "modules/client/job-worker-level.test.ts:37"],
   },
 ];
