@@ -81,28 +81,35 @@ export async function salvageProblem(image: Image, { states, atLeast, oneRow }: 
   const told = `${state}, and told: ${report.inDoubt.join("; ")}`;
   if (report.inDoubt.length === 0) return told;
   if (!oneRow) return states.lastIndexOf(state) >= atLeast ? undefined : told;
-  const partsOf = (text: string): Set<string> => new Set(text.replace(/compacted \d+/, "").split(/[ ,[\]]+/));
   const [has, wanted] = [partsOf(state), partsOf(expected)];
   const missing = [...wanted].filter((part) => !has.has(part));
   const more = [...has].filter((part) => !wanted.has(part));
-  const isReported = isLossReported(told, missing, more);
+  const isReported = isLossReported(told, missing, more, states);
   return isReported ? undefined : `${told}; missing ${missing.join(" ")}, too much ${more.join(" ")}`;
+}
+
+function partsOf(state: string): Set<string> {
+  return new Set(state.replace(/compacted \d+/, "").split(/[ ,[\]]+/));
+}
+
+/** The revision that replaced or deleted a key-value. NaN if no state had it. */
+function endOf(pair: string, states: readonly string[]): number {
+  const at = states.findLastIndex((state) => partsOf(state).has(pair));
+  return at < 0 ? Number.NaN : Number(/^revision (\d+)/.exec(states[at + 1] ?? "")?.[1]);
 }
 
 /**
  * A compressed block takes all of its rows with it, and a revision may change several keys. Each
- * missing key-value must have been written in one of the revisions that the report names.
+ * missing key-value must have been written in one of the revisions that the report names, and each
+ * outdated one must have been replaced or deleted in one of them.
  */
-function isLossReported(report: string, missing: readonly string[], more: readonly string[]): boolean {
+function isLossReported(report: string, missing: readonly string[], more: readonly string[], states: readonly string[]): boolean {
   const named = /lost changes of (?:revision |\d+ revisions, from )(\d+)(?: to (\d+))?/.exec(report);
   if (named === null) return missing.length <= 1 && more.length <= 1;
   const first = Number(named[1]);
   const last = Number(named[2] ?? first);
-  const isNamed = (pair: string): boolean => {
-    const modRevision = Number(/@\d+\.(\d+)\./.exec(pair)?.[1]);
-    return modRevision >= first && modRevision <= last;
-  };
-  return missing.every(isNamed) && more.length <= Math.max(missing.length, last - first + 1);
+  const isNamed = (revision: number): boolean => revision >= first && revision <= last;
+  return missing.every((pair) => isNamed(Number(/@\d+\.(\d+)\./.exec(pair)?.[1]))) && more.every((pair) => isNamed(endOf(pair, states)));
 }
 
 function onlyRead(disk: Disk): Disk {
