@@ -13,7 +13,7 @@ import { existsSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
-import { type Answer, answersOf, ourTool, programTool, type ToolRun } from "../../modules/cli/ctl/answers.ts";
+import { type Answer, answersOf, corrected, ourTool, programTool, type ToolRun } from "../../modules/cli/ctl/answers.ts";
 import { ProcessCluster } from "../../support/process-cluster.ts";
 import { etcdKind, holdfastKind, type ServerKind } from "../../support/server-process.ts";
 
@@ -89,7 +89,7 @@ try {
   for (const tool of tools) {
     const [ours, theirs] = [await answersBy(tool, KINDS[0] as ServerKind), await answersBy(tool, KINDS[1] as ServerKind)];
     toEtcd.set(tool.name, theirs);
-    compare(`${tool.name} to holdfast and to etcd`, ["to holdfast", "to etcd"], ours, theirs);
+    compare(`${tool.name} to holdfast and to etcd`, ["to holdfast", "to etcd"], ours, corrected(theirs));
   }
   // Tools of the version that ours behaves like.
   for (const { name } of found.filter((tool) => tool.name.startsWith("etcdctl 3.7."))) {

@@ -56,3 +56,9 @@ export async function answersOf(run: ToolRun, port: number): Promise<Answer[]> {
   }
   return answers;
 }
+
+/** holdfast rejects the login of a user without a password like a wrong password. */
+export function corrected(answers: readonly Answer[]): Answer[] {
+  const wrong = answers.find(({ line }) => line === "get a --user root:wrong") as Answer;
+  return answers.map((answer) => (answer.line === "get a --user u2:x" ? { ...wrong, line: answer.line } : answer));
+}

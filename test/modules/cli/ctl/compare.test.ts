@@ -13,7 +13,7 @@ import { startEtcd } from "../../../../src/embed/start-etcd.ts";
 import { memberIdOf } from "../../../../src/server/config/ids.ts";
 import { freePorts } from "../../../support/free-ports.ts";
 import { ORACLE_ETCD, ORACLE_MISSING, OracleEtcd } from "../../../support/oracle-etcd.ts";
-import { type Answer, answersOf, ourTool, programTool, type ToolRun } from "./answers.ts";
+import { type Answer, answersOf, corrected, ourTool, programTool, type ToolRun } from "./answers.ts";
 
 const ORACLE_CTL = process.env.HOLDFAST_ORACLE_ETCDCTL;
 const CTL_MISSING = "HOLDFAST_ORACLE_ETCDCTL does not name an etcdctl binary";
@@ -29,12 +29,6 @@ const DEADLINE_MS = 900_000;
 function recorded(golden = GOLDEN): Answer[] {
   const lines = readFileSync(golden, "utf8").trimEnd().split("\n");
   return lines.map((line) => JSON.parse(line) as Answer);
-}
-
-/** holdfast rejects the login of a user without a password like a wrong password. */
-function corrected(answers: readonly Answer[]): Answer[] {
-  const wrong = answers.find(({ line }) => line === "get a --user root:wrong") as Answer;
-  return answers.map((answer) => (answer.line === "get a --user u2:x" ? { ...wrong, line: answer.line } : answer));
 }
 
 function record(golden: URL, answers: readonly Answer[]): void {
