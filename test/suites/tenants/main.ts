@@ -135,7 +135,14 @@ async function stayFull(kube: KubeApiServer, store: Store): Promise<void> {
     last = now;
   }
   step("deleting its namespace");
-  await kube.send("DELETE", SHOP);
+  // This updates the namespace. The earlier runaway's history blocks that until the first compaction.
+  const unlessHistory = (error: Error): undefined => void assert.match(error.message, /because of its history/);
+  for (
+    const endMs = performance.now() + DELETION_MS;
+    (await kube.send("DELETE", SHOP).catch(unlessHistory)) === undefined;
+    await sleep(1000)
+  )
+    assert(performance.now() < endMs, "no compaction has let the deletion begin");
   await eventually("the namespace is gone", () => assert.rejects(kube.send("GET", SHOP), /^Error: 404/).then(() => true), DELETION_MS);
   await store.run('holdfastctl limit set "/tenants/$TENANT/" --bytes 200MB', NOISY);
 }
