@@ -74,12 +74,17 @@ export interface SalvageExpectation {
  * What is wrong with what salvage makes of an image; undefined when nothing is. Whatever is missing
  * must be told.
  */
-export async function salvageProblem(image: Image, { states, atLeast, oneRow }: SalvageExpectation): Promise<string | undefined> {
+export async function salvageProblem(image: Image, expectation: SalvageExpectation): Promise<string | undefined> {
   const { report, state } = await salvageImage(image);
+  return problemOf(state, report.inDoubt, expectation);
+}
+
+/** Checks a salvaged state against the losses that its report lists. */
+export function problemOf(state: string, inDoubt: readonly string[], { states, atLeast, oneRow }: SalvageExpectation): string | undefined {
   const expected = states[states.length - 1] as string;
   if (state === expected) return undefined;
-  const told = `${state}, and told: ${report.inDoubt.join("; ")}`;
-  if (report.inDoubt.length === 0) return told;
+  const told = `${state}, and told: ${inDoubt.join("; ")}`;
+  if (inDoubt.length === 0) return told;
   if (!oneRow) return states.lastIndexOf(state) >= atLeast ? undefined : told;
   const [has, wanted] = [partsOf(state), partsOf(expected)];
   const missing = [...wanted].filter((part) => !has.has(part));
