@@ -105,9 +105,9 @@ export function withPlacesAfter(present: number, rows: readonly RestoredRow[]): 
   });
 }
 
+/** From its first claim on, a job's record has the place to which a retry returns it. */
 function placeIn({ key, value }: RestoredRow): string | undefined {
-  const job = jobKeyOf(key);
-  const place = job?.folder === FOLDERS.deadOrdered ? fieldIn(value, "place") : job?.segments.place;
+  const place = fieldIn(value, "place") ?? jobKeyOf(key)?.segments.place;
   return typeof place === "string" && place[REVISION_DIGITS] === "-" ? place : undefined;
 }
 
@@ -129,9 +129,9 @@ export function blockOf(key: string, value: string): LineBlock | undefined {
   return { taken, id: job.id, otherwise: [`${taken}/`, `${taken}/${job.id}`] };
 }
 
-function fieldIn(deadRecord: string, name: "line" | "place"): unknown {
+function fieldIn(record: string, name: "line" | "place"): unknown {
   try {
-    return JSON.parse(deadRecord)[name];
+    return JSON.parse(record)[name];
   } catch {
     return undefined; // Another program wrote the value.
   }

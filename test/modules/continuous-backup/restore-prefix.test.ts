@@ -173,10 +173,10 @@ describe("restore-prefix of jobs whose end the backup lacks", () => {
     return member.server.store.revision;
   }
 
-  async function restoredJobs(site: Site, { client, clientUrls }: EtcdServer, revision: number): Promise<string[]> {
+  async function restoredJobs(site: Site, { client, clientUrls }: EtcdServer, revision: number, ...flags: string[]): Promise<string[]> {
     const { io } = recordingIo();
     const words = [`--endpoints=${clientUrls}`, "--command-timeout=60s", "restore-prefix", "holdfast/queues/q/", "--from", site.url];
-    expect(await runTool(ctlTool, [...words, `--to-revision=${revision}`, "--yes"], io, io)).toBe(0);
+    expect(await runTool(ctlTool, [...words, `--to-revision=${revision}`, "--yes", ...flags], io, io)).toBe(0);
     return (await client.keys("holdfast/queues/q/jobs/", { prefix: true })).keys.map(({ key }) => key.split("/").at(-1) as string);
   }
 
@@ -226,6 +226,34 @@ describe("restore-prefix of jobs whose end the backup lacks", () => {
     await using _worker = queue.work(({ value }) => void ran.push(value));
     await eventually("all have run", () => ran.length === 4);
     expect(ran).toEqual(["dead", "sorted", "unsorted", "new"]);
+  });
+
+  it.each(["active", "delayed"])("keeps an ordered job that was %s first if it fails in a cluster with lower revisions", async (state) => {
+    await using site = new Site();
+    const source = await site.start("data");
+    for (let at = 0; at < 100; at += 1) await put(source, "other", "");
+    const [old, gate] = [
+      new WorkQueue(source.client, "q", { backoffMs: 3_600_000, onError: () => undefined }),
+      Promise.withResolvers<void>(),
+    ];
+    for (const id of ["first", "second"]) await old.add(id, { id, key: "k", ordered: true });
+    const worker = old.work(() => (state === "active" ? gate.promise : Promise.reject(new Error("no"))));
+    await eventually(`the first job is ${state}`, async () => (await old.get("first"))?.state === state);
+    const { revision } = source.server.store;
+    gate.resolve();
+    await worker.close();
+    await archived(source);
+    await source.close();
+
+    const target = await site.start("other", UNSAVED);
+    await restoredJobs(site, target, revision, "--rerun-jobs");
+    const [queue, ran] = [new WorkQueue(target.client, "q", { backoffMs: 1, attempts: 5, onError: () => undefined }), [] as string[]];
+    await queue.add("new", { key: "k", ordered: true });
+    await using _worker = queue.work(({ value }) => {
+      if (ran.push(value) === 1) throw new Error("once more");
+    });
+    await eventually("all have run", () => ran.length === 4);
+    expect(ran).toEqual(["first", "first", "second", "new"]);
   });
 });
 
