@@ -73,6 +73,9 @@ export class Upstream {
     try {
       return await this.#caller(context.token).unary(method, request, { signal, requireLeader, timeoutMs }, effect);
     } catch (error) {
+      // "received" would read as a rejected request, although the member has applied the write.
+      if (effect === "write" && EtcdError.is(error) && "isResponse" in error)
+        throw new EtcdError(error.reason, error.grpcCode, error.message.replace("received", "trying to send"));
       throw asSeenByClients(error);
     }
   }

@@ -6,6 +6,7 @@
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import * as api from "../../../src/api/index.ts";
 import { utf8Bytes, utf8Text } from "../../../src/base/bytes/bytes.ts";
+import { mayHaveHappened } from "../../../src/client/index.ts";
 import { startTestCluster, useTestEtcd } from "../../../src/testing/index.ts";
 import { eventually } from "../../support/waiting.ts";
 import { failureOf } from "../client/support.ts";
@@ -34,6 +35,16 @@ describe("the gRPC proxy", () => {
     expect(await metricOf(way.proxy, "etcd_grpc_proxy_watchers_coalescing_total")).toBe(11);
     for (const watch of watches) await watch.close();
     await eventually(async () => (await metricOf(etcd().server, WATCHERS)) === 0);
+  });
+
+  it("does not deny a write whose response exceeds --max-recv-bytes", async () => {
+    const { endpoints, client } = etcd();
+    const upstream = { endpoints, tls: undefined, connectTimeoutMs: 5000, requestBytesMax: 1000, messageBytesMax: 1000 };
+    await using way = await proxyTo(endpoints, { upstream });
+    await client.put("large", "x".repeat(2000));
+    const error = await failureOf(way.connect().delete("large", { previous: true }));
+    expect([String(error), mayHaveHappened(error)]).toEqual([expect.stringContaining("larger than max"), true]);
+    expect(await client.get("large")).toBeUndefined();
   });
 
   it("merges watchers from past revisions into the shared watch once they catch up", async () => {
