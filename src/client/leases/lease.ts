@@ -389,26 +389,17 @@ export class LeaseClient<K> {
   /**
    * Revokes a lease and deletes its keys.
    * @throws RpcError `lease-not-found`
-   * @throws InvalidUseError if it is the lease of `ttlSeconds`, and has the keys of several writes
+   * @throws InvalidUseError if a put with `ttlSeconds` of 100 or more has granted it
    */
   async revoke(lease: LeaseInput, options?: CallOptions): Promise<void> {
     CALL_OPTIONS.check("revoke", options);
     const id = leaseId(lease);
-    if (api.deadlineOf(id) !== undefined) await this.#rejectShared(id, options);
-    await this.#caller.unary(api.LeaseService.leaseRevoke, { id }, options, "write");
-  }
-
-  /** Unrelated puts with a long TTL share a lease, which a program that revokes `kv.lease` cannot see. */
-  async #rejectShared(id: bigint, options: CallOptions | undefined): Promise<void> {
-    const { keys } = await this.#caller.unary(api.LeaseService.leaseTimeToLive, { id, keys: true }, options, "read");
-    let revision: number | undefined;
-    for (const key of keys.length > 1 ? keys : []) {
-      const [kv] = (await this.#caller.unary(api.KvService.range, api.RangeRequest.create({ key, keysOnly: true }), options, "read")).kvs;
-      revision ??= kv?.modRevision;
-      if (kv === undefined || kv.modRevision === revision) continue;
-      const problem = `lease ${id.toString(16)} was not revoked, because ${keys.length} keys of several writes share this lease of ttlSeconds`;
+    // A check of its keys would not do: a concurrent put can join them.
+    if (api.deadlineOf(id) !== undefined) {
+      const problem = `lease ${id.toString(16)} was not revoked, because unrelated puts with ttlSeconds can share it`;
       throw new InvalidUseError(`${problem}; delete the key or record instead, or attach it to a lease from leases.grant`);
     }
+    await this.#caller.unary(api.LeaseService.leaseRevoke, { id }, options, "write");
   }
 
   /** Sends one keep-alive. Returns the new TTL in seconds, or 0 if the lease does not exist. */

@@ -12,6 +12,7 @@ import {
 } from "../../../src/client/concurrency/index.ts";
 import { type EtcdClient, keyPath } from "../../../src/client/index.ts";
 import { OldReplica } from "../../support/old-replica.ts";
+import { revokeLeaseOf } from "../../support/revoke.ts";
 import { eventually } from "../../support/waiting.ts";
 import { folderOf, started, withRole } from "./collection-setup.ts";
 
@@ -119,8 +120,7 @@ describe("an index with several keys for a record", { timeout: 60_000 }, () => {
 describe("a range in a transaction", { timeout: 60_000 }, () => {
   type Setup = Awaited<ReturnType<typeof filled>>;
   const morning = { index: "time", parts: ["a"], from: 10, before: 20 } as const;
-  const expire = async ({ client }: Setup, id: number) =>
-    client.leases.revoke((await client.get(`bookings/records/${keyPath(id)}`))?.lease ?? 0n);
+  const expire = async ({ client }: Setup, id: number) => revokeLeaseOf(client, `bookings/records/${keyPath(id)}`);
 
   /** Returns the IDs that each attempt has read. */
   async function attempts(setup: Setup, selection: object, disturb: (setup: Setup) => Promise<unknown>): Promise<number[][]> {
@@ -230,7 +230,7 @@ describe("a watch of a selection", { timeout: 60_000 }, () => {
     await bookings.update(1, (one) => ({ ...one, room: "secret" }));
     await client.touch(`bookings/records/${keyPath(2)}`);
     await bookings.update(3, (one) => ({ ...one, room: "a" }), { ttlSeconds: 1000 });
-    await client.leases.revoke((await client.get(`bookings/records/${keyPath(3)}`))?.lease ?? 0n);
+    await revokeLeaseOf(client, `bookings/records/${keyPath(3)}`);
     await client.put(`bookings/records/${keyPath(2)}`, "{");
     await bookings.put(booking(2));
     expect(await take(bookings.watch({ ...selection, fromRevision: revision + 1 }), 6)).toEqual([

@@ -8,6 +8,7 @@ import { type EtcdClient, json, keyPath, op } from "../../../src/client/index.ts
 import { msgpack } from "../../../src/client/msgpack.ts";
 import { type KeyWrite, type Plan, planOf, type ReadKeys } from "../../../src/layouts/collection-plan.ts";
 import { OldReplica } from "../../support/old-replica.ts";
+import { revokeLeaseOf } from "../../support/revoke.ts";
 import { folderOf, started, withRole } from "./collection-setup.ts";
 import { warningsOf } from "./support.ts";
 
@@ -362,7 +363,7 @@ describe("a tenant", { timeout: 60_000 }, () => {
     const users = open(tenant.namespace("a/"), { team });
     await users.indexed();
     expect((await users.updateAll({}, (one) => ({ ...one, team: "app" }))).count).toBe(10);
-    await root.leases.revoke((await root.get(`a/users/records/${keyPath(9)}`))?.lease ?? 0n);
+    await revokeLeaseOf(root, `a/users/records/${keyPath(9)}`);
     expect([await users.get(9), (await tenants[1]?.get(9))?.id]).toEqual([undefined, 9]);
   });
 });

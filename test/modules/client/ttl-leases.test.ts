@@ -3,6 +3,7 @@ import { expect, onTestFinished, test, vi } from "vitest";
 import { deadlineOf } from "../../../src/api/index.ts";
 import { compare, type EtcdClient, op } from "../../../src/client/index.ts";
 import { startTestEtcd } from "../../../src/testing/index.ts";
+import { revokeLeaseOf } from "../../support/revoke.ts";
 import { eventually } from "../../support/waiting.ts";
 
 async function putFor(client: EtcdClient, key: string, ttlSeconds: number): Promise<bigint> {
@@ -32,17 +33,14 @@ test("revoking the lease of a key with a long TTL is rejected if it would delete
   expect(await client.count("", { prefix: true })).toBe(50);
 });
 
-test("a program can revoke the long lease of one transaction's keys, once", async () => {
+test("revoking the lease of a deleted key with a long TTL does not delete the one key that is left", async () => {
   await using etcd = await startTestEtcd();
   const { client } = etcd;
-  await client
-    .txn()
-    .do(op.put("a", "", { ttlSeconds: 3600 }), op.put("b", "", { ttlSeconds: 3600 }))
-    .commit();
-  const lease = (await client.get("a"))?.lease ?? 0n;
-  await client.leases.revoke(lease);
-  expect(await client.count("", { prefix: true })).toBe(0);
-  await expect(client.leases.revoke(lease)).rejects.toMatchObject({ reason: "lease-not-found" });
+  const leases: bigint[] = [];
+  while (leases.length < 2 || leases.at(-1) !== leases.at(-2)) leases.push(await putFor(client, `${leases.length}`, 3600));
+  await client.delete(`${leases.length - 1}`);
+  await expect(client.leases.revoke(leases.at(-1) ?? 0n)).rejects.toMatchObject({ reason: "invalid-use" });
+  expect(await client.count("", { prefix: true })).toBe(leases.length - 1);
 });
 
 test("a program can revoke the lease that it has just replaced", async () => {
@@ -165,7 +163,7 @@ test("a lease is shared only while it covers the TTL and exists", async () => {
   const first = await leaseOfPut();
   await etcd.advance(10_000);
   const second = await leaseOfPut();
-  await client.leases.revoke(second);
+  await revokeLeaseOf(client, "k");
   expect(new Set([first, second, await leaseOfPut()]).size).toBe(3);
 });
 

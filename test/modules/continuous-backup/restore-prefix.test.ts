@@ -8,6 +8,7 @@ import { type Codec, json } from "../../../src/client/index.ts";
 import { msgpack } from "../../../src/client/msgpack.ts";
 import type { EtcdServer } from "../../../src/embed/start-etcd.ts";
 import { get, put, text } from "../../support/cluster.ts";
+import { revokeLeaseOf } from "../../support/revoke.ts";
 import { eventually } from "../../support/waiting.ts";
 import { recordingIo } from "../cli/ctl/support.ts";
 import { addUser } from "../console/queue-support.ts";
@@ -78,7 +79,7 @@ it("restore-prefix brings deleted keys back after a compaction, and touches othe
   }
   expect((await run([])).output).toContain("0 to restore, 0 skipped, 6 unchanged");
 
-  await member.client.leases.revoke((await member.client.get("ttl/code"))?.lease ?? 0n);
+  await revokeLeaseOf(member.client, "ttl/code");
   expect(await run(["--yes", "--grant-leases"], undefined, "ttl/")).toMatchObject({ status: 0 });
   expect(api.deadlineOf((await member.client.get("ttl/code"))?.lease ?? 0n)).toBeDefined();
 });
