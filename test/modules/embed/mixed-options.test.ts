@@ -184,7 +184,9 @@ it("a store that a script has created on a replica's new disk is not served whil
   rmSync(deployment.dataDir(0), { recursive: true });
   await (await deployment.join({})).close();
 
-  expect(await deployment.reasonToWait(0, [0, 1, 2], "has only served alone")).toEqual(expect.stringContaining("start the other replicas"));
+  const reason = await deployment.reasonToWait(0, [0, 1, 2], "has only served alone");
+  expect(reason).toEqual(expect.stringContaining("start the other replicas"));
+  expect(reason).toEqual(expect.stringContaining("with dns, set bootstrapExpect: 1"));
   const [second] = await Promise.all([start(1), start(2)]);
   expect(await deployment.reasonToWait(0, [0, 1, 2], "another cluster")).toEqual(expect.stringContaining("another cluster"));
   expect(await read(second, "k")).toBe("kept");

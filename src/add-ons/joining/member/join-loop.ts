@@ -54,7 +54,7 @@ const TAKE_OVER_EVERY_MS = 30_000;
 const SERVED_ALONE =
   "this store has only served alone, and no other replica has joined it; start the other replicas. " +
   "If their cluster has the right data, empty this data directory. " +
-  "To serve alone, list only this replica in peers, or set bootstrapExpect: 1";
+  "To serve alone, list only this replica in peers, or, with dns, set bootstrapExpect: 1";
 
 export class JoinLoop {
   /** Set once the member is closing. */
