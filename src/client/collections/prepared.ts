@@ -42,8 +42,9 @@ export function prepare<T>(
   return { id, parts, stored, record, parsed };
 }
 
-export function cannotHold<T>({ name }: Layout<T>, index: Index, problem: string): InvalidUseError {
-  return new InvalidUseError(`the index ${index.name} of the collection ${name} cannot hold the record: ${problem}`);
+export function cannotHold<T>({ name, indexes }: Layout<T>, index: Index, problem: string): InvalidUseError {
+  const advice = indexes.includes(index) ? "" : "; if no program needs this definition of the index, delete it with dropOtherIndexes()";
+  return new InvalidUseError(`the index ${index.name} of the collection ${name} cannot hold the record: ${problem}${advice}`);
 }
 
 /**

@@ -150,7 +150,7 @@ export class Stored<T> {
     const index = definition && StoredIndex.parse(root, keys, utf8Text(definition.value));
     if (definition !== undefined && index?.definition.format !== format) {
       const problem = index ? `is for the format ${index.definition.format}, but this program writes ${format}` : "is from a later release";
-      const advice = "write with a program that declares it, or delete it with dropOtherIndexes()";
+      const advice = `write with ${index ? "its codec" : "a program that declares it"}, or delete it with dropOtherIndexes()`;
       throw new InvalidUseError(`the index ${keys.name} of the collection ${name} ${problem}; ${advice}`);
     }
     this.#indexes.set(registration, index ?? keys);

@@ -57,7 +57,9 @@ describe("an index", { timeout: 60_000 }, () => {
     await script.put({ id: 1, buyer: { city: "Rome" } });
     await script.update(1, (order) => ({ ...order, buyer: { city: "Oslo" } }));
     await expect(script.put({ id: 2, buyer: { city: "Oslo" } })).rejects.toThrow(DuplicateError);
-    await expect(script.put({ id: 2, buyer: { city: ["Rome"] as never } })).rejects.toMatchObject(invalidUse("buyer.city must be"));
+    const misfit = { id: 2, buyer: { city: ["Rome"] as never } };
+    await expect(script.put(misfit)).rejects.toMatchObject(invalidUse("buyer.city must be"));
+    await expect(script.put(misfit)).rejects.toMatchObject(invalidUse("dropOtherIndexes()"));
     const folder = await folderOf(client, "orders", "city");
     const { keys } = await client.keys(folder, { prefix: true });
     expect(keys.map(({ key }) => key.slice(folder.length))).toEqual(["definition", "entries/Oslo$/!#a1"]);
@@ -70,6 +72,7 @@ describe("an index", { timeout: 60_000 }, () => {
     await orders.indexed();
     await open(client, {}, custom).put({ id: 1, buyer: { city: "Rome" } });
     await expect(open(client, {}).put({ id: 2 })).rejects.toMatchObject(invalidUse("is for the format custom"));
+    await expect(open(client, { city }).put({ id: 2 })).rejects.toMatchObject(invalidUse("write with its codec"));
     expect([await orders.count({ index: "city" }), await open(client, {}).delete(1), await orders.count({ index: "city" })]).toEqual([
       1,
       true,
