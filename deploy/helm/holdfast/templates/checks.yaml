@@ -13,11 +13,11 @@
 {{- fail "clients.plaintext would open all data to every pod; set auth.rootPassword, auth.existingSecret or clients.allowAnonymous" }}
 {{- end }}
 {{- if and .backup.existingSecret (not .backup.url) }}
-{{- fail "backup.existingSecret has no effect without backup.url; set the URL, or pass the secret in extraEnvFrom" }}
+{{- fail "backup.existingSecret has no effect without backup.url; set the URL, or pass the secret in extraEnvFrom; to remove a backup, set backup.url to none" }}
 {{- end }}
 {{- /* `--reuse-values` also keeps an earlier chart's default, which had no effect without a URL. */}}
 {{- if and .backup.url (kindIs "bool" .backup.autoRestore) }}
-{{- fail "backup.autoRestore was removed: after the loss of all volumes, the members wait for \"etcdutl recover\", unless extraArgs has --failover; remove the value, and use --reset-then-reuse-values in place of --reuse-values" }}
+{{- fail "backup.autoRestore was removed: after the loss of all volumes, the members wait for \"etcdutl recover\", unless extraArgs has --failover; remove the value, and use --reset-then-reuse-values --set backup.autoRestore=null in place of --reuse-values" }}
 {{- end }}
 {{- if and (hasPrefix "file:" (.backup.url | default "")) (not .extraVolumeMounts) }}
 {{- fail "a file:// backup.url needs a volume that all members share; add it to extraVolumes and extraVolumeMounts" }}
