@@ -51,6 +51,10 @@ export const EXCEPTIONS: readonly Exception[] = [
     failures: ["modules/client/recipes.test.ts:244"],
   },
   {
+    reason: "The changelog lists it: `leases.revoke` rejects the lease of a put with a long TTL.",
+    failures: ["modules/client/ttl-leases.test.ts:146"],
+  },
+  {
     reason: "The changelog lists it: `backupRestore` is gone.",
     failures: [
       "docs/tutorial.test.ts: backupRestore no longer exists",
