@@ -181,7 +181,8 @@ async function run(): Promise<void> {
     await east.run(guide("Creating a tenant"), { TENANT });
     await startApiServer(kube, east, TENANT);
   };
-  await Promise.all([east.start(), west.start()]);
+  // A shorter run keeps the guide's ratio of five minutes to ten, because it waits for compactions.
+  await Promise.all([east.start(`--auto-compaction-retention=${Math.ceil(Number(values.minutes) * 30)}s`), west.start()]);
   await Promise.all([create(first, "first"), create(second, "second")]);
 
   await using firstLoad = new Loop((round) => work(first, round), PAUSE_MS);

@@ -58,10 +58,11 @@ export class Store implements AsyncDisposable {
     return shell.stdout.trim();
   }
 
-  async start(): Promise<void> {
+  /** `overrides` follow the guide's flags. */
+  async start(...overrides: string[]): Promise<void> {
     await this.run('holdfastutl secret generate cluster.secret; holdfastutl init "$BACKUP"');
     const flags = (await this.run(guide("Preparing the cluster", 1))).split(" ");
-    this.#flags = ["--cluster-secret-file", join(this.#cluster.directory, "cluster.secret"), ...flags];
+    this.#flags = ["--cluster-secret-file", join(this.#cluster.directory, "cluster.secret"), ...flags, ...overrides];
     await this.#launch(this.#cluster.list);
     await this.run(guide("Preparing the cluster", 2));
   }
