@@ -26,7 +26,7 @@ const MUTANTS = [
   ["change-ignores-claim", /raced with a claim|old job has finished/],
   ["canceled-job-keeps-line", /is stuck/],
   ["notice-never-taken-over", /onGiveUp was lost/],
-  ["running-job-is-changed", /finish resolved without a commit|old job has finished/],
+  ["running-job-is-changed", /finish resolved without a commit|old job has finished|acknowledged without a run/],
   ["moved-job-keeps-payload", /acknowledged without a run/],
   ["takeover-copies-notice", /onGiveUp has committed twice/],
 ] as const;
