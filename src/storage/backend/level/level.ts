@@ -5,6 +5,9 @@
  * Reads and writes never overlap. If a row is replaced or deleted during a read, LevelDB 1.20 keeps
  * both versions, and a later compaction may bring the older one back (google/leveldb#320).
  *
+ * LevelDB maps its tables into memory, and `level` cannot turn that off. If another program
+ * truncates one, LevelDB's next read of it ends the process with SIGBUS. `open` finds the damage.
+ *
  * Durability. Writes go to LevelDB's log without fsync, and `checkpoint` makes them durable. A sync
  * write is not enough: it fsyncs only the current log file, and misses an older log whose memtable
  * is still being flushed. `checkpoint` therefore takes two steps:
